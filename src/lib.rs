@@ -25,12 +25,10 @@
 //! |---|---|
 //! | [`cli`] | The commands of the binary. |
 //! | [`api`] | The HTTP API and the web page, as a tide app. |
-//! | `daemon` | The running service: the configuration in use, the recorder, reloads, and the control socket. |
 //! | [`demo`] | A simulated cluster. |
 //! | [`metrics`] | Counters for Prometheus. |
 //! | [`questions`] | What nodes can be asked, how to read an answer, and how to combine the answers. |
 //! | [`findings`] | Says what is unusual. No I/O. |
-//! | `history` | Keeps what nodes reported for 30 days in a file. |
 //! | [`nodes`] | Who the nodes are, what we know about each, and how to ask all of them within `fanout.timeout`. |
 //! | [`raft`] | Asks a node's Raft port for the members of the cluster and for the routes. |
 //! | [`mod@merge`] | Many matrices become one. No I/O. |
@@ -39,11 +37,11 @@
 //! | [`config`] | The configuration file and its checks. |
 //! | [`session`] | Sessions of the cluster: check them, make them. |
 //!
-//! A module uses only modules below it. `ARCHITECTURE.md` says more, also about the rules that must always hold.
+//! `ARCHITECTURE.md` also has the private modules, and the rules that must always hold.
 
 pub mod api;
 pub mod cli;
-mod commands;
+mod compare;
 pub mod config;
 mod daemon;
 pub mod demo;
@@ -58,10 +56,15 @@ mod lookup;
 pub mod matrix;
 pub mod merge;
 pub mod metrics;
+mod node_metrics;
 pub mod nodes;
 mod process_limits;
+mod query;
 pub mod questions;
 pub mod raft;
+mod recorder;
+mod replication;
+mod report;
 pub mod session;
 mod text;
 mod words;

@@ -7,7 +7,8 @@ use crate::{
     daemon::Denied,
     history::HistoryError,
     nodes::{Answers, Failure, FanoutBlock, Snapshot},
-    questions::{InvalidQuery, NoMatrix, NotReserved},
+    query::NotReserved,
+    questions::{InvalidQuery, NoMatrix},
     words::words,
 };
 

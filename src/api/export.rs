@@ -18,13 +18,14 @@ use super::{
     questions::{ask_local, context, find},
 };
 use crate::{
-    daemon::{Access, NOTES_PATH},
+    compare::COMPARE_PATH,
+    daemon::Access,
     incident::{self, Incident},
     matrix::Series,
-    questions::{
-        CELL_PATH, CLUSTER_PATH, COMMANDS_PATH, COMPARE_PATH, Cluster, FINDINGS_PATH, FindingsQuery, HOT_KEYS_PATH,
-        MATRIX_PATH, MatrixQuery, REPORT_PATH, commands_answer, recorded_keys, selected_nodes,
-    },
+    query::{CELL_PATH, COMMANDS_PATH, FINDINGS_PATH, FindingsQuery, commands_answer, recorded_keys},
+    questions::{CLUSTER_PATH, Cluster, HOT_KEYS_PATH, MATRIX_PATH, MatrixQuery, selected_nodes},
+    replication::NOTES_PATH,
+    report::REPORT_PATH,
 };
 
 /// The path of the export.

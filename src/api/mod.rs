@@ -26,12 +26,14 @@ pub use crate::daemon::{Applied, Builder, Candidate, Service};
 pub(crate) use export::{EXPORT_PATH, show_saved};
 
 use crate::{
-    daemon::{Access, Active, NOTES_PATH},
+    compare::COMPARE_PATH,
+    daemon::{Access, Active},
     nodes::{ASKED_FOR_HEADER, AskedFor, Credentials, GUARD_HEADER, Guard},
-    questions::{
-        CELL_PATH, CLUSTER_PATH, COMMANDS_PATH, COMPARE_PATH, FINDINGS_PATH, HISTORY_PATH, HOT_KEYS_PATH, MATRIX_PATH,
-        REPORT_PATH, selected_nodes,
-    },
+    query::{CELL_PATH, COMMANDS_PATH, FINDINGS_PATH},
+    questions::{CLUSTER_PATH, HOT_KEYS_PATH, MATRIX_PATH, selected_nodes},
+    replication::HISTORY_PATH,
+    replication::NOTES_PATH,
+    report::REPORT_PATH,
 };
 use error::{ApiError, ErrorCode, json};
 

@@ -17,7 +17,7 @@ use crate::{
     history::{History, Notes, TIMES},
     matrix::first,
     nodes::{AskedFor, LATEST_MS},
-    questions::FindingsQuery,
+    query::FindingsQuery,
 };
 
 /// The body of POST.

@@ -13,8 +13,9 @@ use super::{
     peer_ip,
 };
 use crate::{
-    daemon::{Access, Active, RECORDED_HEADER},
+    daemon::{Access, Active},
     metrics::Format,
+    replication::RECORDED_HEADER,
 };
 
 /// `/admin/healthz`: the process is alive.

@@ -12,15 +12,19 @@ use super::{
     error::{ApiError, ErrorCode, json},
 };
 use crate::{
+    compare::{ComparisonQuery, comparison},
     daemon::{Access, Denied},
     history::History,
     nodes::{Answers, AskedFor, Caller, Context, Failure, Question, Snapshot},
-    questions::{
-        CellQuery, Cluster, ComparisonQuery, FindingsAnswer, FindingsQuery, HOTKEYS_DISABLED, HotKeys, HotKeysQuery,
-        InvalidHotKeysQuery, MatrixQuery, NO_SNAPSHOT, NoCell, NoHotKeys, NoMatrix, OwnHotKeys, OwnMatrix,
-        cluster_cell, cluster_findings, commands_answer, comparison, copy_for_daemon, hot_keys, recorded_hot_keys,
-        recorded_keys, selected_nodes,
+    query::{
+        CellQuery, FindingsAnswer, FindingsQuery, NoCell, cluster_cell, cluster_findings, commands_answer,
+        recorded_hot_keys, recorded_keys,
     },
+    questions::{
+        Cluster, HOTKEYS_DISABLED, HotKeys, HotKeysQuery, InvalidHotKeysQuery, MatrixQuery, NO_SNAPSHOT, NoHotKeys,
+        NoMatrix, OwnHotKeys, OwnMatrix, hot_keys, selected_nodes,
+    },
+    replication::copy_for_daemon,
 };
 
 /// Answers a path of your own with what all nodes answer to `Q`. `A` combines their answers.

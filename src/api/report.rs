@@ -10,7 +10,8 @@ use super::{
 use crate::{
     daemon::Access,
     history::{Notes, UserNote},
-    questions::{self, FindingsQuery, ReportQuery},
+    query::FindingsQuery,
+    report::{self, ReportQuery},
 };
 
 const UNKNOWN: &str = "there is no such finding, or no warning in the last 24 hours; `keyviz-fanout report --at TIME` finds what \
@@ -43,7 +44,7 @@ pub(super) async fn report(access: Access, text: String) -> Result<Response, Api
     }
     let found = found?;
     let (context, history, notes) = (context(&access).await?, access.history().await?, all_notes(&access).await);
-    let text = questions::report(&context, history.as_ref(), found, notes, query.is_picture).await;
+    let text = report::report(&context, history.as_ref(), found, notes, query.is_picture).await;
     let mut response = Response::new(StatusCode::Ok);
     response.set_body(text.map_err(|none| ApiError::from(&none))?);
     let kind = if query.is_picture { "image/svg+xml" } else { "text/markdown; charset=utf-8" };

@@ -37,10 +37,8 @@ use crate::{
     incident::Incident,
     matrix::Series,
     nodes::{Caller, Context, Credentials, FanoutBlock, NodeReport, Nodes, Reason, Warning},
-    questions::{
-        CLUSTER_PATH, ClusterMatrix, FINDINGS_PATH, FindingsAnswer, MATRIX_PATH, MatrixQuery, NoMatrix, NodeQuery,
-        cluster_matrix,
-    },
+    query::{FINDINGS_PATH, FindingsAnswer},
+    questions::{CLUSTER_PATH, ClusterMatrix, MATRIX_PATH, MatrixQuery, NoMatrix, NodeQuery, cluster_matrix},
     session::Role,
     text::escape,
 };

@@ -16,7 +16,7 @@ use super::{
     time::{self, Moment},
     view::{self, compare::Comparison},
 };
-use crate::{questions::COMPARE_PATH, session::Role};
+use crate::{compare::COMPARE_PATH, session::Role};
 
 pub(super) fn compare(args: &QueryArgs, other: Moment, config: Option<&Path>) -> Result {
     let now = Timestamp::now();

@@ -17,8 +17,8 @@ use super::{
     view::text::{lines, moment},
 };
 use crate::{
-    daemon::NOTES_PATH,
     history::{Notes, UserNote},
+    replication::NOTES_PATH,
     session::Role,
     text::escape,
 };

@@ -21,7 +21,8 @@ use super::{
 use crate::{
     findings::{Finding, Severity, brief},
     matrix::first,
-    questions::{FINDINGS_PATH, REPORT_PATH},
+    query::FINDINGS_PATH,
+    report::REPORT_PATH,
     session::Role,
     text::escape,
 };

@@ -35,7 +35,8 @@ use super::{
 };
 use crate::{
     matrix::Series,
-    questions::{COMMANDS_PATH, CommandsAnswer, FINDINGS_PATH, FindingsAnswer, MATRIX_PATH},
+    query::{COMMANDS_PATH, CommandsAnswer, FINDINGS_PATH, FindingsAnswer},
+    questions::MATRIX_PATH,
     session::Role,
 };
 

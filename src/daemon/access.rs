@@ -7,14 +7,14 @@ use std::sync::Arc;
 use futures_util::{FutureExt, StreamExt, stream};
 use surf::http::{Method, Response};
 
-use super::{
-    configuration::Active, matrices::MatrixAnswer, others::NOTES_PATH, service::Service, status::Introspection,
-};
+use super::{configuration::Active, matrices::MatrixAnswer, service::Service, status::Introspection};
 use crate::{
     config::AuthMode,
     history::History,
     nodes::{AskedFor, Caller, Context, Credentials, Guard, Node, Snapshot},
-    questions::{FindingsAnswer, HotKeysQuery, MatrixQuery, NodeQuery, OwnHotKeys, OwnMatrix},
+    query::FindingsAnswer,
+    questions::{HotKeysQuery, MatrixQuery, NodeQuery, OwnHotKeys, OwnMatrix},
+    replication::NOTES_PATH,
     session::Role,
 };
 
@@ -124,7 +124,7 @@ impl Access {
                 Some(_) => {}
             },
         }
-        Ok(Caller { guard, ..self.active.own_caller(role) })
+        Ok(Caller { guard, ..self.active.own().caller(role) })
     }
 
     fn mode(&self) -> AuthMode {

@@ -3,7 +3,6 @@
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
-    time::Duration,
 };
 
 use bytesize::ByteSize;
@@ -15,9 +14,9 @@ use crate::{
     config::{Config, Loaded, NamedFiles, OpenError, Opened, Pending, Problem, Source, beside, is_open_to_others},
     http::{Identity, IdentityError, Trust},
     metrics::Metrics,
-    nodes::{Caller, Context, Credentials, Deadline, INSTANCE_HEADER, Snapshot},
+    nodes::{Credentials, INSTANCE_HEADER, Own, Snapshot},
     process_limits::largest_budget,
-    session::{Keys, Role, Sessions, SigningKey},
+    session::{Keys, Sessions, SigningKey},
     words::words,
 };
 
@@ -29,9 +28,6 @@ const TOKEN_MAX: usize = 4096;
 
 /// The generation of the configuration that was used.
 const GENERATION_HEADER: &str = "X-Keyviz-Config-Generation";
-
-/// How long nodes have to answer what this daemon asks for itself.
-pub(super) const OWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A checked configuration that is ready to be applied.
 #[derive(Clone, Debug)]
@@ -245,17 +241,9 @@ impl Active {
         vec![(INSTANCE_HEADER, instance.to_owned()), (GENERATION_HEADER, self.snapshot.generation.to_string())]
     }
 
-    /// This daemon itself, for calls that no user asked for. Nodes get a session of this daemon, if it has a signing key.
-    pub(crate) fn own_caller(&self, role: Role) -> Caller {
-        let session = self.candidate.materials.sessions.as_ref().map(|sessions| sessions.own(role));
-        let session_is_ours = session.is_some();
-        Caller { credentials: session.map(Credentials::session).unwrap_or_default(), session_is_ours, guard: None }
-    }
-
-    /// For such calls to single nodes.
-    pub(super) fn own_context(&self) -> Context {
-        let context = Context::for_single_nodes(&self.snapshot, self.own_caller(Role::ReadOnly));
-        Context { deadline: Deadline::within(OWN_TIMEOUT), ..context }
+    /// This daemon itself, for calls that no user asked for.
+    pub(crate) fn own(&self) -> Own {
+        Own { snapshot: Arc::clone(&self.snapshot), sessions: self.candidate.materials.sessions.clone() }
     }
 
     /// The folder of the history that the configuration names.

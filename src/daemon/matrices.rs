@@ -9,7 +9,8 @@ use crate::{
     history::History,
     metrics::Metrics,
     nodes::{Answers, Caller, Context, FanoutBlock, Snapshot},
-    questions::{MatrixQuery, NoMatrix, NoRecorded, cluster_matrix, recorded_matrix},
+    query::{NoRecorded, recorded_matrix},
+    questions::{MatrixQuery, NoMatrix, cluster_matrix},
 };
 
 /// The JSON in parts and how it went with each node, or why there is none.

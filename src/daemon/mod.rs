@@ -1,12 +1,9 @@
-//! The running service: the configuration in use, what the caller of a request may see, the recorder, reloads, and the control
-//! socket.
+//! The running service: the configuration in use, what the caller of a request may see, reloads, and the control socket.
 
 mod access;
 mod configuration;
 pub(crate) mod control;
 mod matrices;
-mod others;
-mod recorder;
 mod reload;
 mod service;
 mod status;
@@ -14,8 +11,6 @@ mod status;
 pub(crate) use access::{Access, Denied};
 pub use configuration::Candidate;
 pub(crate) use configuration::{Active, CERTIFICATE, Counts, Mode, Trigger, Verdict, Watching};
-pub(crate) use others::{NOTES_PATH, RECORDED_HEADER};
-pub(crate) use recorder::{NodeMetrics, Recording};
 pub use reload::Report;
 pub(crate) use reload::{Handle, Reloader, Step, Taken};
 pub use service::{Applied, Builder, Service};

@@ -19,8 +19,6 @@ use jiff::Timestamp;
 use super::{
     configuration::{Active, Attempt, Candidate, Counts, Trigger, Verdict},
     matrices::Matrices,
-    others::extras,
-    recorder::{MIN_PAUSE, Recorder},
 };
 use crate::{
     config::{Change, Pending, Problem, changes, over_running},
@@ -29,6 +27,8 @@ use crate::{
     metrics::Metrics,
     nodes::{Membership, Nodes, Snapshot},
     questions::{Local, LocalSource, selected_nodes},
+    recorder::{MIN_PAUSE, Recorder},
+    replication::extras,
     session::Attempts,
 };
 
@@ -176,7 +176,7 @@ impl Service {
         if active.candidate.materials.sessions.is_some() {
             // Keeps the metric `unlisted_members` up to date while nobody uses the
             // page. If other daemons record, the node on this host is enough: otherwise, each node would be asked by all daemons.
-            let mut context = active.own_context();
+            let mut context = active.own().context();
             if self.recorder.state().stands_by {
                 context.snapshot = context.snapshot.select_unidentified();
             }
@@ -211,7 +211,7 @@ impl Service {
 
     /// Opens the history that the configuration names, and closes the one before.
     pub async fn open_history(&self) {
-        self.recorder.open(&self.active()).await;
+        self.recorder.open(self.active().history_folder()).await;
     }
 
     /// Records until it is dropped.
@@ -229,7 +229,8 @@ impl Service {
         let record = async {
             loop {
                 let active = self.active();
-                let next = self.recorder.record(&active).await;
+                self.recorder.open(active.history_folder()).await;
+                let next = self.recorder.record(&active.own()).await;
                 self.wait(active.snapshot.generation, next).await;
             }
         };
@@ -238,7 +239,7 @@ impl Service {
 
     async fn find_recorders(&self) -> (u64, Instant) {
         let active = self.active();
-        (active.snapshot.generation, self.recorder.find_others(&active).await)
+        (active.snapshot.generation, self.recorder.find_others(&active.own()).await)
     }
 
     /// Waits until `next`, or until there is a new configuration: it may correct an error, or name another folder.

@@ -14,16 +14,17 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    configuration::{Active, Attempt, Counts, OWN_TIMEOUT, Watching},
-    recorder::Recording,
+    configuration::{Active, Attempt, Counts, Watching},
     service::Service,
 };
 use crate::{
     config::{Origin, Pending, Source},
     matrix::Series,
     metrics::{Current, Format, Naming},
-    nodes::{Context, Failure, FoundIn, LastError, MemberSource, Node, Position, Reach, Reason, Role},
-    questions::{Findings, check_node},
+    nodes::{Context, Failure, FoundIn, LastError, MemberSource, Node, OWN_TIMEOUT, Position, Reach, Reason, Role},
+    query::Findings,
+    questions::check_node,
+    recorder::Recording,
 };
 
 /// How long `/metrics` waits for the node on this host. Prometheus gives up after ten seconds.
@@ -147,10 +148,11 @@ impl Status {
         let mut found = service.recorder.findings();
         // A daemon that is ending has no time for this.
         if !service.is_draining() {
-            let context = active.own_context();
+            let own = active.own();
+            let context = own.context();
             context.ask_for_ids().await;
             let checks = join_all(running.peers.iter_mut().chain(&mut local).map(|node| node.check(&context)));
-            let (_, now) = join(checks, timeout(OWN_TIMEOUT, Box::pin(service.recorder.findings_now(&active)))).await;
+            let (_, now) = join(checks, timeout(OWN_TIMEOUT, Box::pin(service.recorder.findings_now(&own)))).await;
             found = now.unwrap_or(found);
         }
         Self {

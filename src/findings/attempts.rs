@@ -9,9 +9,9 @@ use std::ops::Range;
 use super::commands::{BEFORE, mean_rate, rate};
 use super::{Incident, Keys, MIN_WINDOWS, Timeline, Traffic, count, median, seconds, size};
 use crate::{
-    commands::Commands,
     elastickv::{Kind, Outcome, Requests, Scope, is_batch, is_read, is_request, may_be_redis, writes},
     matrix::RowMeta,
+    node_metrics::Commands,
 };
 
 /// How often a node checks before a write that succeeds at once.

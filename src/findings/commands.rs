@@ -19,9 +19,9 @@ use super::summary::{MAX_NAME, advice, change, cut, end, number, per_second, per
 use super::surge::Level;
 use super::{Finding, Grid, Kind, MIN_WINDOWS, Severity, Traffic, count, median, seconds, size};
 use crate::{
-    commands::{Command, Commands, Latency, Protocol},
     elastickv::{Outcome, Scope, is_read, is_request},
     matrix::Series,
+    node_metrics::{Command, Commands, Latency, Protocol},
     text::escape,
 };
 
@@ -208,7 +208,7 @@ pub(super) fn mean_rate(commands: &Commands, counts: &[u64], columns: Range<usiz
 }
 
 /// How long a command takes now, and how long it took before.
-pub(super) struct Slower {
+pub(crate) struct Slower {
     command: String,
     before: Latency,
     now: Latency,
@@ -236,7 +236,7 @@ impl Slower {
     }
 
     /// For example: "SET takes 180 ms instead of 4 ms".
-    pub(super) fn sentence(&self, takes: &str) -> String {
+    pub(crate) fn sentence(&self, takes: &str) -> String {
         let [before, now] = [self.before, self.now].map(|latency| match latency.median_ms {
             ms if ms < 1000.0 => format!("{} ms", number(ms)),
             ms => format!("{} s", number(ms / 1000.0)),
@@ -345,18 +345,18 @@ fn effect(commands: &Commands, of: &Finding) -> Option<String> {
 }
 
 /// What has changed for clients since a finding began.
-pub(super) struct Effects {
+pub(crate) struct Effects {
     /// The commands that fail much more often, each with the share of its requests. The largest share first.
-    pub(super) failing: Vec<(String, f64)>,
+    pub(crate) failing: Vec<(String, f64)>,
     /// The commands that take much longer. The one for which all clients together wait most comes first.
-    pub(super) slower: Vec<Slower>,
+    pub(crate) slower: Vec<Slower>,
     /// Whether clients notice nothing.
-    pub(super) are_same: bool,
+    pub(crate) are_same: bool,
 }
 
 impl Effects {
     /// Compares at most so many of the `newest` windows of the finding with the time before it. `None` if there are too few.
-    pub(super) fn new(commands: &Commands, of: &Finding, newest: usize) -> Option<Self> {
+    pub(crate) fn new(commands: &Commands, of: &Finding, newest: usize) -> Option<Self> {
         let columns = during(of, commands.ends());
         let times = [before(columns.start), columns.start.max(columns.end.saturating_sub(newest))..columns.end];
         if times.iter().any(|columns| columns.len() < MIN_WINDOWS) {

@@ -4,35 +4,35 @@ use std::ops::Range;
 
 use super::{Finding, Grid, Incident, Keys, Kind, Traffic, count, median, seconds};
 use crate::{
-    commands::Commands,
     elastickv::{self, Outcome, Requests, Scope},
     matrix::Series,
+    node_metrics::Commands,
 };
 
 /// How much there was in each recorded window.
 #[derive(Debug, Default)]
-pub(super) struct Curve {
-    pub(super) step_ms: i64,
-    pub(super) points: Vec<Point>,
+pub(crate) struct Curve {
+    pub(crate) step_ms: i64,
+    pub(crate) points: Vec<Point>,
     /// Where most of it was in the first window of the finding, and in the last one. `None` if it stayed in one place.
-    pub(super) moved: Option<[String; 2]>,
+    pub(crate) moved: Option<[String; 2]>,
     /// The finding is about keys, but they were not recorded all the time. So these are the ranges with these keys.
-    pub(super) is_of_ranges: bool,
+    pub(crate) is_of_ranges: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Point {
+pub(crate) struct Point {
     /// The end of the window, Unix milliseconds.
-    pub(super) end: i64,
+    pub(crate) end: i64,
     /// What the finding is about.
-    pub(super) affected: f64,
+    pub(crate) affected: f64,
     /// Everything else that is counted in the same way.
-    pub(super) others: f64,
+    pub(crate) others: f64,
 }
 
 impl Curve {
     /// `keys` are the recorded hot keys in the same time.
-    pub(super) fn new(finding: &Finding, traffic: &Traffic<'_>, keys: Option<&Traffic<'_>>) -> Self {
+    pub(crate) fn new(finding: &Finding, traffic: &Traffic<'_>, keys: Option<&Traffic<'_>>) -> Self {
         let grid = Grid::new(traffic, 0, |row| !row.bookkeeping);
         let timeline = &grid.timeline;
         let during = during(finding, timeline.ends);
@@ -96,7 +96,7 @@ impl Curve {
     }
 
     /// For findings that only the commands of clients tell.
-    pub(super) fn of_commands(finding: &Finding, commands: &Commands) -> Self {
+    pub(crate) fn of_commands(finding: &Finding, commands: &Commands) -> Self {
         let is_table = |requests: &Requests| matches!(requests.scope, Scope::Table(_));
         let is_command = |requests: &Requests| !is_table(requests) && requests.command == finding.name;
         let (affected, all) = match finding.kind {
@@ -121,7 +121,7 @@ impl Curve {
     }
 
     /// How long half of the requests with this command took, in milliseconds.
-    pub(super) fn of_times(finding: &Finding, commands: &Commands) -> Self {
+    pub(crate) fn of_times(finding: &Finding, commands: &Commands) -> Self {
         let command = commands.all().into_iter().find(|command| command.name == finding.name);
         let times = command.as_ref().map(|command| commands.times(command, finding.leader.as_deref()));
         let point = |(column, &end): (usize, &i64)| {
@@ -133,13 +133,13 @@ impl Curve {
     }
 
     /// What was before the finding, during it, and afterwards.
-    pub(super) fn parts(&self, finding: &Finding) -> (&[Point], &[Point], &[Point]) {
+    pub(crate) fn parts(&self, finding: &Finding) -> (&[Point], &[Point], &[Point]) {
         let ends: Vec<i64> = self.points.iter().map(|point| point.end).collect();
         let during = during(finding, &ends);
         (&self.points[..during.start], &self.points[during.clone()], &self.points[during.end..])
     }
 
-    pub(super) fn median(points: &[Point]) -> f64 {
+    pub(crate) fn median(points: &[Point]) -> f64 {
         let mut rates: Vec<f64> = points.iter().map(|point| point.affected).collect();
         rates.sort_by(f64::total_cmp);
         rates.get(rates.len().saturating_sub(1) / 2).copied().unwrap_or_default()

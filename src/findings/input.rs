@@ -4,10 +4,10 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use super::{attempts::Checks, finding::Finding};
 use crate::{
-    commands::Commands,
     elastickv::RaftPort,
     matrix::Series,
     merge::{Merged, MergedRow},
+    node_metrics::Commands,
     nodes::Routes,
 };
 

@@ -13,7 +13,7 @@
 //! 5. `incident` makes a [`Finding`] of each incident. `summary` has the sentences and the advice. `attempts` tells how many
 //!    writes to a key succeed.
 //! 6. `returning` describes what comes each day or each week. The daemon's history tells which findings do.
-//! 7. `report` tells the story of one finding, with a `picture` of its `curve`.
+//! 7. `curve` has the traffic of one finding over time, for its report.
 //!
 //! `docs/findings.md` explains the rules to users, and says how often they are right.
 //!
@@ -36,13 +36,11 @@ mod keys;
 mod leaders;
 mod leaders_apart;
 mod numbers;
-mod picture;
-mod report;
 mod returning;
 mod summary;
 mod surge;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod tracks;
 mod usual;
 
@@ -52,12 +50,14 @@ pub use finding::{Advice, Finding, Kind, Severity, Shape, mark_same_incident};
 pub use input::{Cluster, Group, Input, Member, Traffic};
 pub use returning::{Every, Returning, Returns};
 
-pub(crate) use commands::{add_commands, add_effects};
+pub(crate) use commands::{Effects, add_commands, add_effects};
+pub(crate) use curve::{Curve, Point};
 pub(crate) use incident::Found;
 pub(crate) use input::Background;
-pub(crate) use report::Story;
 pub(crate) use returning::{EARLY_OR_LATE_MS, Habit, returning};
-pub(crate) use summary::{brief, cut, name_of_range, per_second, place_of, time, utc};
+pub(crate) use summary::{
+    MAX_NAME, brief, cut, name_of_range, nouns, number, per_second, percent, place_of, preposition, time, utc,
+};
 
 // The files of this module take these from here.
 use attempts::Checks;

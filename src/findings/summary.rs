@@ -19,7 +19,7 @@ use crate::{
 /// Longer keys are cut.
 const MAX_KEY: usize = 40;
 /// Longer names are cut. A range has two keys.
-pub(super) const MAX_NAME: usize = 2 * MAX_KEY + 10;
+pub(crate) const MAX_NAME: usize = 2 * MAX_KEY + 10;
 
 const ONE_KEY: &str = "Find the client that writes this key (see the next command), and slow it down or stop it: undo \
     its last release, or pause its job. So that it does not come back, let it collect changes and write them \
@@ -308,7 +308,7 @@ pub(crate) fn cut(key: &str, length: usize) -> String {
 }
 
 /// What was counted, in the middle and at the start of a sentence.
-pub(super) fn nouns(series: Series) -> (&'static str, &'static str) {
+pub(crate) fn nouns(series: Series) -> (&'static str, &'static str) {
     match series {
         Series::Reads => ("reads", "Reads"),
         Series::Writes => ("writes", "Writes"),
@@ -317,11 +317,11 @@ pub(super) fn nouns(series: Series) -> (&'static str, &'static str) {
     }
 }
 
-pub(super) fn preposition(series: Series) -> &'static str {
+pub(crate) fn preposition(series: Series) -> &'static str {
     if series.is_write() { "to" } else { "from" }
 }
 
-pub(super) fn percent(share: f64) -> String {
+pub(crate) fn percent(share: f64) -> String {
     format!("{}%", (permille(share) + 5) / 10)
 }
 
@@ -336,7 +336,7 @@ pub(crate) fn per_second(rate: f64, series: Series) -> String {
 }
 
 /// With one decimal below 10, and with commas from 1,000 on.
-pub(super) fn number(value: f64) -> String {
+pub(crate) fn number(value: f64) -> String {
     if value < 9.95 {
         let text = format!("{value:.1}");
         return text.strip_suffix(".0").map_or(text.clone(), str::to_owned);

@@ -22,8 +22,8 @@ use super::{
     upkeep::Group,
 };
 use crate::{
-    commands::MAX_PAUSE,
     matrix::{RowMeta, Table},
+    node_metrics::MAX_PAUSE,
     nodes::{Clock, Node},
 };
 

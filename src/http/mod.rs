@@ -16,7 +16,7 @@ pub use futures_rustls::rustls;
 
 pub use client::{CertificateName, ConnectTimeout, HyperClient, SentStatus, WireError, WireErrorKind};
 pub(crate) use client::{Wire, open};
-pub use server::{ServeOptions, serve};
+pub use server::{Connections, ServeOptions, serve};
 pub(crate) use tls::is_certificate_for;
 pub use tls::{Identity, IdentityError, Trust};
 

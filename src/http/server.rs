@@ -23,11 +23,12 @@ use futures_util::{
     select_biased,
     stream::{FuturesUnordered, StreamExt},
 };
+use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
 use socket2::SockRef;
 use tide::http;
 
 use super::connection;
-use crate::{metrics::Connections, process_limits::CONNECTIONS};
+use crate::process_limits::CONNECTIONS;
 
 /// Connections that the kernel holds until they are accepted. It drops further ones, and their clients try again only
 /// after a second.
@@ -82,6 +83,23 @@ impl Default for ServeOptions {
             metrics: Connections::default(),
         }
     }
+}
+
+/// Counts the connections of a server. Clones share their values.
+#[derive(Clone, Debug, Default)]
+pub struct Connections {
+    /// Open now.
+    pub open: Gauge,
+    /// Accepted within the limit.
+    pub accepted: Counter,
+    /// Refused, because there were too many.
+    pub refused: Counter,
+    /// Closed for a new connection while they were idle.
+    pub evicted: Counter,
+    /// Closed because the client did not read its answer.
+    pub stalled: Counter,
+    /// Failed attempts to accept a connection.
+    pub accept_errors: Counter,
 }
 
 /// What all connections share.

@@ -10,7 +10,7 @@ use url::{Url, form_urlencoded::byte_serialize};
 
 use crate::{
     findings::{Finding, cut, name_of_range, utc},
-    questions::Findings,
+    query::Findings,
     text::escape,
 };
 

@@ -12,7 +12,7 @@ use super::{
     roles::{Assignment, Role},
     snapshot::Snapshot,
 };
-use crate::{config::AuthMode, metrics::CallResult, words::words};
+use crate::{config::AuthMode, words::words};
 
 /// What all nodes answered to one question.
 pub struct Answers<A> {
@@ -282,4 +282,17 @@ words! {
         /// Its columns were out of order or repeated: its clock was set back.
         ColumnsUnordered = "columns_unordered",
     }
+}
+
+/// The result of one call to a node.
+#[derive(Clone, Copy, Debug)]
+pub struct CallResult<'a> {
+    /// The node's name.
+    pub node: &'a str,
+    /// `ok`, or why the call failed.
+    pub reason: &'static str,
+    /// How long the call took.
+    pub duration: Duration,
+    /// How many bytes of the body were read.
+    pub bytes: u64,
 }

@@ -19,6 +19,7 @@ mod identify;
 mod limits;
 mod membership;
 mod node;
+mod own;
 mod roles;
 mod routes;
 mod snapshot;
@@ -36,7 +37,7 @@ use crate::{
     http::{HyperClient, Trust},
     process_limits::largest_budget,
 };
-pub use answers::{Answers, FanoutBlock, NodeAnswer, NodeReport, Warning, WarningCode};
+pub use answers::{Answers, CallResult, FanoutBlock, NodeAnswer, NodeReport, Warning, WarningCode};
 pub use ask::{Context, Question};
 use call::Client;
 pub(crate) use call::NodeError;
@@ -52,6 +53,7 @@ pub use limits::{Deadline, Limits, Memory, Permit, Usage};
 pub(crate) use membership::raft_addresses;
 pub use membership::{Discovery, FoundIn, Member, MemberSource, Membership, Peer};
 pub use node::{Access, Breaker, Endpoint, Identity, InProcess, Known, LastError, Node, NodeState, Position};
+pub(crate) use own::{OWN_TIMEOUT, Own};
 pub use roles::{Assignment, Role};
 pub use routes::{Route, Routes};
 pub use snapshot::Snapshot;

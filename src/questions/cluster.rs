@@ -8,7 +8,7 @@ use futures_util::{
 };
 use serde_json::Value;
 
-use super::commands::ask_each;
+use super::ask_for_metrics;
 use crate::{
     elastickv::RaftPort,
     findings::Group,
@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The Raft groups, as the first node that answers knows them.
-pub(super) async fn raft_groups(context: &Context) -> Vec<Value> {
+pub(crate) async fn raft_groups(context: &Context) -> Vec<Value> {
     for node in context.snapshot.each_once() {
         // A node that hangs must not use up the time of the others.
         if let Ok(mut cluster) = context.with_new_deadline().ask_one(&node, &Cluster).await {
@@ -40,7 +40,7 @@ const MAX_ASKED: usize = 32;
 ///   which group a port belongs to.
 /// - `membership.raft` names a port of the group. The port does not say which group it belongs to. But it says who leads the
 ///   group, and that is enough if this node leads only one.
-pub(super) async fn raft_ports(context: &Context, groups: &BTreeMap<u64, Group>) -> Vec<RaftPort> {
+pub(crate) async fn raft_ports(context: &Context, groups: &BTreeMap<u64, Group>) -> Vec<RaftPort> {
     let mut ports = from_metrics(context).await;
     let addresses = raft_addresses(&context.snapshot.config.membership.raft);
     let asked = addresses.iter().take(MAX_ASKED).map(|address| raft::group(address, TIMEOUT));
@@ -56,7 +56,7 @@ pub(super) async fn raft_ports(context: &Context, groups: &BTreeMap<u64, Group>)
 
 /// The ports in the metrics of the first node that tells them.
 async fn from_metrics(context: &Context) -> Vec<RaftPort> {
-    let asked = ask_each(context).into_iter().map(|answer| {
+    let asked = ask_for_metrics(context).into_iter().map(|answer| {
         let members = answer.map(|(_, answer)| answer.ok().map(|metrics| metrics.members));
         members.map(|members| members.filter(|members| !members.is_empty()).ok_or(())).boxed()
     });

@@ -4,7 +4,6 @@
 //! key.
 
 mod merge;
-mod recorded;
 
 use std::{mem, sync::Arc};
 
@@ -14,8 +13,8 @@ use futures_util::future::{OptionFuture, join};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use merge::add_up;
 pub use merge::{HotKeys, UserKey};
-pub(crate) use recorded::{record_hot_keys, recorded_hot_keys, recorded_keys};
 
 use super::{ClusterMatrix, HotKeysQuery, MatrixQuery, RowName, cluster_matrix, node_matrix::refuse_merged};
 use crate::{
@@ -93,7 +92,7 @@ async fn row_range(context: &Context, row: &RowName) -> Result<Option<RowMeta>, 
 }
 
 /// The lists of all nodes that have one for this row.
-async fn lists(
+pub(crate) async fn lists(
     context: &Context,
     caller: &Arc<Caller>,
     query: &HotKeysQuery,
@@ -126,7 +125,7 @@ async fn lists(
 
 /// A node's answer.
 #[derive(Deserialize)]
-struct NodeKeys {
+pub(crate) struct NodeKeys {
     route_id: u64,
     label: Option<String>,
     series: Series,
@@ -140,7 +139,7 @@ struct NodeKeys {
     #[serde(default)]
     degraded: bool,
     error_bound: u64,
-    snapshot_at: Timestamp,
+    pub(crate) snapshot_at: Timestamp,
     fanout: Option<Merged>,
     #[serde(skip)]
     _memory: Option<Memory>,

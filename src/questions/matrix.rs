@@ -50,7 +50,7 @@ pub async fn cluster_matrix(context: &Context, query: MatrixQuery) -> Result<Clu
 }
 
 /// Like [`cluster_matrix`], with this width of the columns instead of `merge.step`.
-pub(super) async fn cluster_matrix_at(
+pub(crate) async fn cluster_matrix_at(
     step: Step,
     context: &Context,
     query: MatrixQuery,
@@ -94,7 +94,7 @@ fn end(context: &Context, query: &MatrixQuery, inputs: &[NodeMatrix]) -> Option<
 }
 
 /// How to merge the answers to `query`.
-pub(super) fn options(context: &Context, query: &MatrixQuery, step: Step) -> merge::Options {
+pub(crate) fn options(context: &Context, query: &MatrixQuery, step: Step) -> merge::Options {
     merge::Options {
         step,
         dedupe: context.snapshot.config.merge.dedupe,
@@ -114,7 +114,7 @@ const RESERVED_PER_CELL: u64 = 16;
 
 impl ClusterMatrix {
     /// Reserves memory for the merged cells.
-    pub(super) async fn reserve(&self, context: &Context) -> Result<Memory, Failure> {
+    pub(crate) async fn reserve(&self, context: &Context) -> Result<Memory, Failure> {
         let mut memory = context.permit.memory();
         // A node that hangs may have used up the request's deadline. The other answers must be sent all the same.
         let deadline = Deadline::within(context.snapshot.timeout());
@@ -151,7 +151,7 @@ impl ClusterMatrix {
 }
 
 /// Adds what the merge found to the report of each node.
-pub(super) fn add_all_findings(context: &Context, answers: &mut Answers<NodeMatrix>, merge: &Merge<NodeMatrix>) {
+pub(crate) fn add_all_findings(context: &Context, answers: &mut Answers<NodeMatrix>, merge: &Merge<NodeMatrix>) {
     let redactor = context.caller.credentials.redactor();
     let answered = answers.nodes.iter_mut().filter(|node| node.report.counts && node.report.ok);
     for ((node, input), findings) in answered.zip(merge.inputs()).zip(merge.findings()) {

@@ -3,20 +3,12 @@
 //!
 //! `matrix` is the main one: it asks all nodes for their matrix and merges the answers.
 
-mod cell;
-mod cluster;
-mod commands;
-mod compare;
-mod copies;
-mod findings;
-mod hot_keys;
+pub(crate) mod cluster;
+pub(crate) mod hot_keys;
 mod in_process;
-mod matrix;
-mod node_matrix;
-mod record;
-mod recorded;
-mod report;
-mod returning;
+pub(crate) mod matrix;
+mod metrics;
+pub(crate) mod node_matrix;
 
 pub use crate::findings::Shape;
 pub use crate::matrix::{
@@ -24,22 +16,14 @@ pub use crate::matrix::{
     selected_nodes,
 };
 pub use crate::nodes::{CLUSTER_PATH, Cluster};
-pub use cell::{CELL_PATH, CellQuery};
-pub(crate) use cell::{NoCell, cluster_cell};
-pub use commands::COMMANDS_PATH;
-pub(crate) use commands::{CommandsAnswer, commands_answer, record_commands};
-pub(crate) use compare::{COMPARE_PATH, Change, ComparisonQuery, comparison};
-pub(crate) use copies::{HISTORY_PATH, copy_for_daemon, copy_hot_keys, copy_missed};
-pub(crate) use findings::cluster_findings;
-pub use findings::{FINDINGS_PATH, Findings, FindingsAnswer, FindingsQuery, Hottest, Restarts};
-pub use hot_keys::{HOT_KEYS_PATH, HotKeys, NoHotKeys, StoredKey, UserKey, hot_keys};
-pub(crate) use hot_keys::{
-    HOTKEYS_DISABLED, NO_SNAPSHOT, OwnHotKeys, record_hot_keys, recorded_hot_keys, recorded_keys,
+// Released paths of what `query` answers. Code in this crate imports them from there.
+pub use crate::query::{
+    CELL_PATH, COMMANDS_PATH, CellQuery, FINDINGS_PATH, Findings, FindingsAnswer, FindingsQuery, Hottest, Restarts,
 };
+pub use hot_keys::{HOT_KEYS_PATH, HotKeys, NoHotKeys, StoredKey, UserKey, hot_keys};
+pub(crate) use hot_keys::{HOTKEYS_DISABLED, NO_SNAPSHOT, OwnHotKeys};
 pub(crate) use in_process::Local;
 pub use in_process::LocalSource;
 pub use matrix::{ClusterMatrix, NoMatrix, cluster_matrix};
+pub(crate) use metrics::ask_for_metrics;
 pub(crate) use node_matrix::{OwnMatrix, check_node};
-pub(crate) use record::{KnownWindows, NotRecorded, WINDOWS_AT_ONCE, due, record, step_to_record};
-pub(crate) use recorded::{NoRecorded, NotReserved, recorded_matrix};
-pub(crate) use report::{REPORT_PATH, ReportQuery, report};

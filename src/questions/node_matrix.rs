@@ -25,7 +25,7 @@ use crate::{
 pub(super) const ROWS_PER_NODE: usize = MAX_ROWS;
 
 /// So many more windows are fetched from before the new ones. The more there are, the better the new ones are aligned.
-pub(super) const ALIGNING_WINDOWS: i64 = 12;
+pub(crate) const ALIGNING_WINDOWS: i64 = 12;
 
 /// One node's valid answer.
 pub struct NodeMatrix {
@@ -36,23 +36,23 @@ pub struct NodeMatrix {
     /// The question had no end, so the newest window is there.
     has_newest: bool,
     /// When we sent the request, and when the answer began, both on our clock. The node made the answer between them.
-    pub(super) asked: (SystemTime, SystemTime),
+    pub(crate) asked: (SystemTime, SystemTime),
     _memory: Memory,
 }
 
 impl NodeMatrix {
     /// Its windows that are not in the history yet. `recorded` is the end of the last one that is, by the node's clock.
-    pub(super) fn new_windows(&self, recorded: Option<i64>) -> &[i64] {
+    pub(crate) fn new_windows(&self, recorded: Option<i64>) -> &[i64] {
         &self.matrix().column_unix_ms[merge::first_new(self.own_ends(), recorded)..]
     }
 
     /// The end of the last window that is in the history, when this answer is stored, too. By the node's clock.
-    pub(super) fn recorded_then(&self, recorded: Option<i64>) -> Option<i64> {
+    pub(crate) fn recorded_then(&self, recorded: Option<i64>) -> Option<i64> {
         self.own_ends()[merge::first_new(self.own_ends(), recorded)..].last().copied().or(recorded)
     }
 
     /// The same window as `recorded`, by the cluster's time.
-    pub(super) fn recorded_in_cluster(&self, recorded: Option<i64>) -> Option<i64> {
+    pub(crate) fn recorded_in_cluster(&self, recorded: Option<i64>) -> Option<i64> {
         let Some(own_ends) = &self.own_ends else { return recorded };
         let last = merge::first_new(own_ends, recorded).checked_sub(1)?;
         self.matrix().column_unix_ms.get(last).copied()
@@ -65,7 +65,7 @@ impl NodeMatrix {
 
 /// Turns the ends of a node's windows into the cluster's time, if its clock is far off, or was before it was set. `has_newest`
 /// says whether its newest window is there. `None` if they are right.
-pub(super) fn in_cluster(own_ends: &[i64], node: &Node, cluster: Clock, has_newest: bool) -> Option<Vec<i64>> {
+pub(crate) fn in_cluster(own_ends: &[i64], node: &Node, cluster: Clock, has_newest: bool) -> Option<Vec<i64>> {
     let (ahead_ms, before_ms) = (node.ahead_ms(cluster), node.ahead_before_ms(cluster));
     let newest = *own_ends.last().filter(|_| (ahead_ms, before_ms) != (0, 0))?;
     // Right after the clock was set, no window has its time yet.
@@ -94,7 +94,7 @@ impl MergeInput for NodeMatrix {
 }
 
 /// Asks each node for its matrix.
-pub(super) struct EachMatrix {
+pub(crate) struct EachMatrix {
     query: NodeQuery,
     step: Step,
     /// From [`expected_step_ms`].
@@ -108,19 +108,19 @@ pub(super) struct EachMatrix {
 }
 
 impl EachMatrix {
-    pub(super) fn new(query: &MatrixQuery, step: Step, snapshot: &Snapshot) -> Self {
+    pub(crate) fn new(query: &MatrixQuery, step: Step, snapshot: &Snapshot) -> Self {
         let query = NodeQuery { rows: ROWS_PER_NODE, ..query.as_asked() };
         let (merge_step_ms, cluster) = (expected_step_ms(step, snapshot), snapshot.clock());
         Self { query, step, merge_step_ms, recorded: None, since: None, cluster }
     }
 
     /// Asks each node only for what is not recorded.
-    pub(super) fn after(self, recorded: Recorded) -> Self {
+    pub(crate) fn after(self, recorded: Recorded) -> Self {
         Self { recorded: Some(recorded), ..self }
     }
 
     /// Also asks for recorded windows from `since` on.
-    pub(super) fn since(self, since: i64) -> Self {
+    pub(crate) fn since(self, since: i64) -> Self {
         Self { since: Some(since), ..self }
     }
 }
@@ -138,7 +138,7 @@ pub(super) fn clock_of(matrix: &Matrix, head_at: SystemTime) -> Option<Clock> {
 
 /// Where a node's new windows begin at the earliest. `recorded` is the end of the last one that is in the history. Both are by
 /// the node's clock, Unix milliseconds.
-pub(super) fn start_of_new(node: &Node, recorded: i64) -> i64 {
+pub(crate) fn start_of_new(node: &Node, recorded: i64) -> i64 {
     let known = node.state.get();
     let set_back = known.clock.map(Clock::now_ms).filter(|&clock| {
         // A few windows are fetched twice anyway.
@@ -149,7 +149,7 @@ pub(super) fn start_of_new(node: &Node, recorded: i64) -> i64 {
 }
 
 /// The width of the merged columns, milliseconds. If `merge.step` is `auto`, it is a guess from earlier answers.
-pub(super) fn expected_step_ms(step: Step, snapshot: &Snapshot) -> Option<i64> {
+pub(crate) fn expected_step_ms(step: Step, snapshot: &Snapshot) -> Option<i64> {
     match step {
         Step::Off => None,
         Step::Millis(step) => Some(step),
@@ -286,7 +286,7 @@ impl Question for OwnMatrix {
 }
 
 /// Notes what time it is on each node, and turns the times of all answers into the cluster's.
-pub(super) fn correct_times(context: &Context, answers: &mut Answers<NodeMatrix>) {
+pub(crate) fn correct_times(context: &Context, answers: &mut Answers<NodeMatrix>) {
     let answered = answers.nodes.iter_mut().filter_map(|node| node.answer.as_mut().zip(node.node.as_ref()));
     let mut answered: Vec<_> = answered.filter(|(input, _)| input.own_ends.is_none()).collect();
     let cluster = context.snapshot.clock();
@@ -308,7 +308,7 @@ pub(super) fn correct_times(context: &Context, answers: &mut Answers<NodeMatrix>
 }
 
 /// Takes the matrices out of the answers, with the true ranges of their rows, and with the cluster's time.
-pub(super) fn take_inputs(context: &Context, answers: &mut Answers<NodeMatrix>) -> Vec<NodeMatrix> {
+pub(crate) fn take_inputs(context: &Context, answers: &mut Answers<NodeMatrix>) -> Vec<NodeMatrix> {
     correct_times(context, answers);
     let mut inputs: Vec<_> = answers.nodes.iter_mut().filter_map(|node| node.answer.take()).collect();
     let routes = context.snapshot.routes();
@@ -319,12 +319,12 @@ pub(super) fn take_inputs(context: &Context, answers: &mut Answers<NodeMatrix>) 
 }
 
 /// Asks a node for the ends of its windows. This costs it little.
-pub(super) struct Windows(pub(super) NodeQuery);
+pub(crate) struct Windows(pub(crate) NodeQuery);
 
 /// The ends of a node's windows, Unix milliseconds, and its clock.
-pub(super) struct WindowEnds {
-    pub(super) ends: Vec<i64>,
-    pub(super) clock: Option<Clock>,
+pub(crate) struct WindowEnds {
+    pub(crate) ends: Vec<i64>,
+    pub(crate) clock: Option<Clock>,
 }
 
 #[async_trait]

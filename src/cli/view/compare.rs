@@ -9,7 +9,7 @@ use super::{
     heatmap::{Glyph, Options, Painter, halves, paint, plot},
     text::{lines, moment, span},
 };
-use crate::{findings::per_second, matrix::Series, questions::Change, text::escape};
+use crate::{compare::Change, findings::per_second, matrix::Series, text::escape};
 
 /// How many changes are listed. Below them, there must be space for the picture.
 const SHOWN: usize = 12;

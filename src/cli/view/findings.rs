@@ -11,7 +11,7 @@ use super::text::{ago, clock, date, shorten, some_of, wrap};
 use crate::{
     elastickv::EMPTY,
     findings::{Finding, Returning, Severity, brief},
-    questions::{Findings, FindingsAnswer, Restarts},
+    query::{Findings, FindingsAnswer, Restarts},
     text::escape,
 };
 

@@ -8,8 +8,9 @@ use jiff::Timestamp;
 use super::text::{self, ago, moment, plural, some_of, span, unlisted, wrap};
 use crate::{
     config::{FoundBy, Pending, Source},
-    daemon::{Counts, Mode, NodeMetrics, PeerView, Recording, Status, Traffic, Trigger, Watching},
+    daemon::{Counts, Mode, PeerView, Status, Traffic, Trigger, Watching},
     nodes::{LastError, MemberSource, Position, Reach, Role},
+    recorder::{NodeMetrics, Recording},
     text::escape,
 };
 

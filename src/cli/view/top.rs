@@ -11,7 +11,7 @@ use super::{
 use crate::{
     findings::{Advice, Returning},
     matrix::sum,
-    questions::{Findings, Restarts},
+    query::{Findings, Restarts},
     text::escape,
 };
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::{commands::Commands, findings::Shape};
+use crate::{findings::Shape, node_metrics::Commands};
 
 /// Four Raft groups with ten ranges each. From window 50 on, the leaders are as given. Groups with `n3` did not change.
 fn groups(leaders: [&str; 4], count: impl Fn(usize, usize) -> u64) -> (Merged, Cluster) {

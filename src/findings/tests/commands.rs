@@ -1,8 +1,8 @@
 //! What the commands of clients tell.
 
 use crate::{
-    commands::Commands,
     findings::{Finding, Kind, add_commands, add_effects},
+    node_metrics::Commands,
 };
 
 /// 40 quiet minutes, then 10 others.

@@ -4,7 +4,6 @@ mod apart;
 mod cluster;
 mod commands;
 mod local;
-mod report;
 mod series;
 mod text;
 
@@ -16,14 +15,14 @@ use crate::{
     merge::{Merged, MergedRow},
 };
 
-const MINUTE: i64 = 60_000;
+pub(crate) const MINUTE: i64 = 60_000;
 /// 11:00 UTC.
-const START: i64 = 1_797_505_200_000;
+pub(crate) const START: i64 = 1_797_505_200_000;
 const ROWS: usize = 40;
 const WINDOWS: usize = 100;
 
 /// Writes to 40 ranges in 100 windows of a minute. `count` gets the row and the window. Range 7 begins with `p0070`.
-fn writes(count: impl Fn(usize, usize) -> u64) -> Merged {
+pub(crate) fn writes(count: impl Fn(usize, usize) -> u64) -> Merged {
     let row = |row: usize| {
         let key = |row: usize| Some(format!("p{:04}", row * 10).into_bytes());
         let meta =
@@ -33,7 +32,7 @@ fn writes(count: impl Fn(usize, usize) -> u64) -> Merged {
     merged((0..ROWS).map(row).collect())
 }
 
-fn merged(rows: Vec<MergedRow>) -> Merged {
+pub(crate) fn merged(rows: Vec<MergedRow>) -> Merged {
     Merged {
         series: Series::Writes,
         column_unix_ms: (1..).take(WINDOWS).map(|window| START + window * MINUTE).collect(),
@@ -45,17 +44,17 @@ fn merged(rows: Vec<MergedRow>) -> Merged {
     }
 }
 
-fn merged_row(meta: RowMeta, values: Vec<u64>) -> MergedRow {
+pub(crate) fn merged_row(meta: RowMeta, values: Vec<u64>) -> MergedRow {
     let ids = Identities::constant(1, values.len());
     MergedRow { meta, values, raft_group_ids: ids.clone(), leader_terms: ids, conflicts: None }
 }
 
 /// Each range usually has a count from 90 to 110.
-fn normal(row: usize, window: usize) -> u64 {
+pub(crate) fn normal(row: usize, window: usize) -> u64 {
     90 + (row * 7 + window * 13) as u64 % 21
 }
 
-fn cluster() -> Cluster {
+pub(crate) fn cluster() -> Cluster {
     Cluster::with_leaders(3, [(1, "n2".to_owned())])
 }
 

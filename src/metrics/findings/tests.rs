@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 use super::*;
 use crate::{
     metrics::{Current, Format, Metrics},
-    questions::FindingsAnswer,
+    query::FindingsAnswer,
 };
 
 /// A hot key that began at 11:52 UTC, with some fields replaced.

@@ -84,11 +84,11 @@ pub struct UserKey {
 
 /// The counts of one stored key on all nodes.
 #[derive(Default)]
-pub(super) struct Counts {
+pub(crate) struct Counts {
     /// As the nodes report them.
-    pub(super) reported: u64,
+    pub(crate) reported: u64,
     /// Without the part that is only noise.
-    pub(super) certain: u64,
+    pub(crate) certain: u64,
 }
 
 /// Merges the lists. If there is a `range`, keys outside of it are left out.
@@ -127,7 +127,7 @@ pub(super) fn merge(
 
 impl HotKeys {
     /// `users` are all keys, the hottest first. `total` are the requests of clients.
-    pub(super) fn new(query: &HotKeysQuery, mut users: Vec<UserKey>, total: u64, fanout: FanoutBlock) -> Self {
+    pub(crate) fn new(query: &HotKeysQuery, mut users: Vec<UserKey>, total: u64, fanout: FanoutBlock) -> Self {
         let have_half = |first: usize| {
             let count = sum(users.iter().take(first).map(|user| user.requests));
             count > 0 && count >= total.div_ceil(2)
@@ -167,7 +167,7 @@ fn is_counted(key: &[u8], range: &RowMeta, sub_bucket: Option<u32>) -> bool {
     range.contains(key) || sub_bucket == Some(0) && key < range.start_bytes()
 }
 
-pub(super) fn add_up<'a>(
+pub(crate) fn add_up<'a>(
     lists: impl IntoIterator<Item = &'a NodeKeys>,
     is_wanted: impl Fn(&[u8]) -> bool,
 ) -> HashMap<&'a [u8], Counts> {
@@ -212,7 +212,7 @@ pub(super) fn by_owner<'a>(stored: &HashMap<&'a [u8], Counts>) -> HashMap<Cow<'a
 
 impl UserKey {
     /// A key of the history, which has only requests.
-    pub(super) fn recorded(meta: &RowMeta, requests: u64) -> Self {
+    pub(crate) fn recorded(meta: &RowMeta, requests: u64) -> Self {
         let key = meta.start_bytes();
         let kind = meta.label.as_deref().and_then(Kind::parse);
         let (text, name) = (text::key(key), elastickv::name(key, kind));

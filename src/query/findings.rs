@@ -10,20 +10,22 @@ use jiff::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize, de};
 
 use super::{
-    InvalidQuery, MAX_ROWS, MatrixQuery, NoMatrix,
-    cluster::{raft_groups, raft_ports},
-    cluster_matrix,
     commands::recorded_commands,
-    recorded::{Asked, NoRecorded, read, recorded_answer, reserve},
+    matrix::{Asked, NoRecorded, read, recorded_answer, reserve},
     returning,
 };
 use crate::{
-    commands::Commands,
     findings::{self, Background, Finding, Found, Group, Input, Kind, Member, Returning, Traffic},
     history::{self, Counted, Event, History, Leader, NodeEventKind, Wanted},
-    matrix::{Series, first, series},
+    matrix::{InvalidQuery, MAX_ROWS, MatrixQuery, Series, first, series},
     merge::Merged,
+    node_metrics::Commands,
     nodes::{Context, FanoutBlock, Memory, Snapshot},
+    questions::{
+        NoMatrix,
+        cluster::{raft_groups, raft_ports},
+        cluster_matrix,
+    },
 };
 
 /// The path of the findings.
@@ -236,15 +238,15 @@ pub(crate) async fn cluster_findings(
 }
 
 /// The matrix of one series, and who led the Raft groups.
-pub(super) struct Looked {
-    pub(super) merged: Merged,
+pub(crate) struct Looked {
+    pub(crate) merged: Merged,
     complete: bool,
     missing_nodes: BTreeSet<String>,
-    pub(super) leaders: Vec<Leader>,
+    pub(crate) leaders: Vec<Leader>,
     /// What happened to nodes in this time.
-    pub(super) events: Vec<Event>,
+    pub(crate) events: Vec<Event>,
     /// Reserved for all of this.
-    pub(super) _memory: Memory,
+    pub(crate) _memory: Memory,
 }
 
 /// What is known and what was found, while one series after the other is searched.
@@ -329,7 +331,7 @@ fn hottest(merged: &Merged) -> Option<Hottest> {
     Some(Hottest { series: merged.series, rate: most as f64 / seconds, share: most as f64 / (sum.max(1)) as f64 })
 }
 
-pub(super) async fn look(
+pub(crate) async fn look(
     context: &Context,
     history: Option<&Arc<History>>,
     query: MatrixQuery,

@@ -19,10 +19,9 @@ use async_std::future::timeout;
 use futures_util::{AsyncReadExt, StreamExt, stream};
 use surf::http::{Method, Response};
 
-use super::configuration::Active;
 use crate::{
     config::host_and_port,
-    nodes::{AskedFor, Caller, Endpoint, INSTANCE_HEADER, Node, Snapshot},
+    nodes::{AskedFor, Caller, Endpoint, INSTANCE_HEADER, Node, Own, Snapshot},
     session::Role,
 };
 
@@ -53,7 +52,7 @@ const LARGEST: u64 = 64 << 20;
 
 /// Another daemon that records.
 #[derive(Debug)]
-pub(super) struct Other {
+pub(crate) struct Other {
     /// The node on its host.
     node: Arc<Node>,
     name: String,
@@ -64,24 +63,24 @@ pub(super) struct Other {
 
 /// Daemons that can record, in the order of their nodes' ids. The first two do so. `None` is this one.
 #[derive(Debug, Default)]
-pub(super) struct Recorders(Vec<Option<Other>>);
+pub(crate) struct Recorders(Vec<Option<Other>>);
 
 /// What is recorded besides the counts of key ranges.
-pub(super) fn extras(snapshot: &Snapshot) -> impl Iterator<Item = &'static str> {
+pub(crate) fn extras(snapshot: &Snapshot) -> impl Iterator<Item = &'static str> {
     let hot_keys = snapshot.config.history.hot_keys.then_some("hot_keys");
     hot_keys.into_iter().chain(snapshot.additions.node_metrics_url.is_some().then_some("commands"))
 }
 
 impl Recorders {
     /// Finds the daemons that record. `can_record`: this one can.
-    pub(super) async fn find(snapshot: &Snapshot, can_record: bool) -> Self {
+    pub(crate) async fn find(snapshot: &Snapshot, can_record: bool) -> Self {
         // What only this daemon records must not get lost.
         let extras = extras(snapshot).filter(|_| can_record).map(|extra| format!("with={extra}")).collect();
         Self::find_first(ENOUGH, snapshot, can_record, extras).await
     }
 
     /// Finds all daemons that could record, for a daemon that does so.
-    pub(super) async fn find_all(snapshot: &Snapshot) -> Self {
+    pub(crate) async fn find_all(snapshot: &Snapshot) -> Self {
         Self::find_first(MOST, snapshot, true, Vec::new()).await
     }
 
@@ -117,7 +116,7 @@ impl Recorders {
     }
 
     /// Whether this daemon has nobody to ask.
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.others().next().is_none()
     }
 
@@ -126,12 +125,12 @@ impl Recorders {
     }
 
     /// The addresses of the others.
-    pub(super) fn names(&self) -> Vec<String> {
+    pub(crate) fn names(&self) -> Vec<String> {
         self.others().map(|other| other.name.clone()).collect()
     }
 
     /// Whether this daemon need not record.
-    pub(super) fn are_enough(&self) -> bool {
+    pub(crate) fn are_enough(&self) -> bool {
         self.others().count() == ENOUGH
     }
 
@@ -141,18 +140,18 @@ impl Recorders {
     }
 
     /// Whether one of the others has a history that is clearly longer than `own_ms`.
-    pub(super) fn have_longer(&self, own_ms: Option<i64>) -> bool {
+    pub(crate) fn have_longer(&self, own_ms: Option<i64>) -> bool {
         self.longer(own_ms).next().is_some()
     }
 
     /// Whether all others have clearly less than `own_ms`.
-    pub(super) fn have_shorter(&self, own_ms: Option<i64>) -> bool {
+    pub(crate) fn have_shorter(&self, own_ms: Option<i64>) -> bool {
         own_ms.is_some_and(|own| self.others().all(|other| other.recorded_ms.saturating_add(MARGIN_MS) < own))
     }
 
     /// Asks the daemon with the longest history, if that is longer than that of this one. Also
     /// returns the address of who answered.
-    pub(super) async fn ask(
+    pub(crate) async fn ask(
         &self,
         snapshot: &Snapshot,
         own_ms: Option<i64>,
@@ -171,17 +170,17 @@ impl Recorders {
     }
 
     /// The first daemon, unless it is this one. Only that one asks nodes for hot keys, and it numbers the notes.
-    pub(super) fn first(&self) -> Option<&Other> {
+    pub(crate) fn first(&self) -> Option<&Other> {
         self.0.first()?.as_ref()
     }
 
     /// Whether another daemon is the first one.
-    pub(super) fn have_first(&self) -> bool {
+    pub(crate) fn have_first(&self) -> bool {
         self.first().is_some()
     }
 
     /// Sends something about notes to the first daemon.
-    pub(super) async fn send_to_first(
+    pub(crate) async fn send_to_first(
         &self,
         snapshot: &Snapshot,
         request: (Method, Vec<u8>),
@@ -193,34 +192,34 @@ impl Recorders {
     }
 
     /// Those from which a daemon should copy that has recorded `own_ms`: the ones that record, and all with a longer history.
-    pub(super) fn to_copy(&self, own_ms: i64) -> impl Iterator<Item = &Other> {
+    pub(crate) fn to_copy(&self, own_ms: i64) -> impl Iterator<Item = &Other> {
         let (recording, others) = self.0.split_at(self.0.len().min(ENOUGH));
         let longer = others.iter().flatten().filter(move |other| other.recorded_ms > own_ms);
         recording.iter().flatten().chain(longer)
     }
 
     /// Asks for something that this daemon itself needs.
-    pub(super) async fn ask_for_own(
+    pub(crate) async fn ask_for_own(
         &self,
-        active: &Active,
+        own: &Own,
         own_ms: Option<i64>,
         request: (&str, &str),
         asked_for: AskedFor,
     ) -> Option<Vec<u8>> {
-        let caller = active.own_caller(Role::Full);
-        let (_, answer) = self.ask(&active.snapshot, own_ms, request, (&caller, asked_for)).await?;
-        body(&active.snapshot, answer).await
+        let caller = own.caller(Role::Full);
+        let (_, answer) = self.ask(&own.snapshot, own_ms, request, (&caller, asked_for)).await?;
+        body(&own.snapshot, answer).await
     }
 }
 
 impl Other {
-    pub(super) fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         &self.name
     }
 
     /// Asks for something that it has ready.
-    pub(super) async fn ask_for_copy(&self, active: &Active, request: (&str, &str)) -> Option<Vec<u8>> {
-        let (snapshot, caller) = (&active.snapshot, active.own_caller(Role::Full));
+    pub(crate) async fn ask_for_copy(&self, own: &Own, request: (&str, &str)) -> Option<Vec<u8>> {
+        let (snapshot, caller) = (&own.snapshot, own.caller(Role::Full));
         let daemon = self.endpoint(snapshot)?;
         let answer = snapshot.ask_daemon(&daemon, request, (&caller, AskedFor::Daemon), snapshot.timeout()).await?;
         body(snapshot, answer).await
@@ -250,7 +249,7 @@ impl Other {
 }
 
 /// The body of another daemon's answer.
-pub(super) async fn body(snapshot: &Snapshot, mut answer: Response) -> Option<Vec<u8>> {
+pub(crate) async fn body(snapshot: &Snapshot, mut answer: Response) -> Option<Vec<u8>> {
     let (mut body, mut json) = (answer.take_body().take(LARGEST), Vec::new());
     timeout(snapshot.timeout(), body.read_to_end(&mut json)).await.ok()?.ok()?;
     Some(json)

@@ -14,10 +14,7 @@ use std::{
     slice,
 };
 
-use super::{
-    curve::{Curve, Point},
-    summary::utc,
-};
+use crate::findings::{Curve, Point, utc};
 
 /// Letters. With the scale, a line must fit into a chat.
 const WIDTH: usize = 64;

@@ -1,18 +1,21 @@
-//! The story of one finding: gets everything that is known about its time.
+//! The story of one finding, for the post-mortem. This file gets everything that is known about its time, `story` tells it, and
+//! `picture` draws it.
+
+mod picture;
+mod story;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 
-use super::{
-    FindingsAnswer, FindingsQuery, InvalidQuery, MAX_ROWS, MatrixQuery, NoMatrix,
-    commands::recorded_commands,
-    findings::{Looked, look},
-    recorded::{Asked, read},
-};
+use self::story::Story;
 use crate::{
-    findings::{Finding, Kind, Severity, Story},
+    findings::{Finding, Kind, Severity},
     history::{Counted, History, UserNote},
-    matrix::{Series, first},
+    matrix::{InvalidQuery, MAX_ROWS, MatrixQuery, Series, first},
     nodes::Context,
+    query::{Asked, FindingsAnswer, FindingsQuery, Looked, look, read, recorded_commands},
+    questions::NoMatrix,
 };
 
 /// The path of the report.

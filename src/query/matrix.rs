@@ -6,17 +6,17 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use serde_json::json;
 
-use super::{
-    MAX_ROWS, MatrixQuery, NoMatrix,
-    matrix::{add_all_findings, options},
-    node_matrix::{EachMatrix, NodeMatrix, correct_times, expected_step_ms, start_of_new, take_inputs},
-};
 use crate::{
     config::Step,
     history::{self, BYTES_PER_CELL, Counted, History, HistoryError, Live, MAX_STEP_MS, Recorded, Rows, TIMES, Wanted},
-    matrix::{Extras, Frame},
+    matrix::{Extras, Frame, MAX_ROWS, MatrixQuery},
     merge::{self, Merge, MergeInput},
     nodes::{Answers, Context, Deadline, Failure, FanoutBlock, Memory, Node},
+    questions::{
+        NoMatrix,
+        matrix::{add_all_findings, options},
+        node_matrix::{EachMatrix, NodeMatrix, correct_times, expected_step_ms, start_of_new, take_inputs},
+    },
 };
 
 /// Why there is no answer.
@@ -47,7 +47,7 @@ struct OlderWindows {
 
 /// Which nodes are asked besides the history.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Asked {
+pub(crate) enum Asked {
     /// All, if the answer has the newest windows. So it tells which ones are down.
     All,
     /// Only those that may have windows which are not recorded yet.
@@ -140,7 +140,7 @@ impl From<HistoryError> for NotReserved {
 /// rows the nodes add. Also returns how many rows fit, at most `limit`: the answer must have only the hottest ones.
 ///
 /// A request may hold half of the budget at most, all its reservations together. Others can hold the other half while they wait.
-pub(super) async fn reserve(
+pub(crate) async fn reserve(
     context: &Context,
     history: &Arc<History>,
     wanted: Wanted,
@@ -161,7 +161,7 @@ pub(super) async fn reserve(
 
 /// Reads only the history, from one time to another: the hottest rows, at most `limit`, and as many as fit into so many
 /// `sixteenths` of the budget.
-pub(super) async fn read(
+pub(crate) async fn read(
     context: &Context,
     history: &Arc<History>,
     counted: Counted,
@@ -242,7 +242,7 @@ fn nodes_to_ask(context: &Context, recorded: &Recorded, to_unix_ms: Option<i64>,
 }
 
 /// What an answer says about the history: its last fields, as JSON.
-pub(super) fn about_history(answer: &history::Answer) -> String {
+pub(crate) fn about_history(answer: &history::Answer) -> String {
     let history = json!({
         "from_unix_ms": answer.oldest,
         "columns": answer.from_file,
@@ -253,7 +253,7 @@ pub(super) fn about_history(answer: &history::Answer) -> String {
 }
 
 /// The answer as JSON.
-pub(super) fn encode(answer: &history::Answer, query: &MatrixQuery, block: &FanoutBlock) -> Vec<u8> {
+pub(crate) fn encode(answer: &history::Answer, query: &MatrixQuery, block: &FanoutBlock) -> Vec<u8> {
     let extras = Extras {
         generated_at: &Timestamp::now().to_string(),
         identity: query.identity,

@@ -9,20 +9,14 @@ use std::{
 };
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use bytes::Bytes;
 use futures_util::future::join_all;
-use jiff::Timestamp;
 
-use super::super::{
-    HotKeysQuery, MAX_ROWS, MatrixQuery, RowName,
-    recorded::{NotReserved, encode, read},
-};
-use super::{HotKeys, NodeKeys, UserKey, lists, merge::add_up};
 use crate::{
     elastickv::{self, Kind, Load},
-    history::{Counted, History, HistoryError, Rows, Store, Wanted, is_key, other_keys},
-    matrix::{RowMeta, Table, sum},
-    nodes::{Answers, Caller, Context, TOLERANCE_MS},
+    history::{Counted, History, HistoryError, Rows, Store, Wanted, other_keys},
+    matrix::{HotKeysQuery, MAX_ROWS, RowMeta, RowName, Table},
+    nodes::{Caller, Context, TOLERANCE_MS},
+    questions::hot_keys::{NodeKeys, add_up, lists},
 };
 
 /// How many rows are asked for their keys. With labels, the hashes, tables, objects and queues of a cluster are in four
@@ -37,7 +31,7 @@ const COLUMNS: i64 = 3;
 
 /// Asks for the hot keys of the hottest rows, and stores them in one column. Returns why nothing was stored, if a node said
 /// so.
-pub(crate) async fn record_hot_keys(
+pub(super) async fn record_hot_keys(
     context: &Context,
     caller: &Arc<Caller>,
     history: &Arc<History>,
@@ -189,71 +183,9 @@ fn only_deleted<'a>(loads: impl Iterator<Item = &'a Load>) -> u64 {
     missing.saturating_mul(PARTS) / only.max(1)
 }
 
-/// The matrix of the user keys, as JSON. `None` if nothing is recorded there. `with_others`: it also has the rows for all other
-/// keys.
-pub(crate) async fn recorded_keys(
-    context: &Context,
-    history: &Arc<History>,
-    query: MatrixQuery,
-    with_others: bool,
-) -> Result<Option<Vec<Bytes>>, NotReserved> {
-    let times = (query.from_unix_ms, query.to_unix_ms);
-    let (mut answer, memory) = read(context, history, Counted::Keys, times, (MAX_ROWS, 8)).await?;
-    let json = context.compute(move || {
-        answer.table = answer.table.with_rows(|meta| with_others || is_key(meta));
-        // Times without writes are known, too.
-        let is_recorded = !answer.table.ends.is_empty();
-        is_recorded.then(|| encode(&answer, &query, &Answers::<()>::nobody().into_block()))
-    });
-    Ok(json.await.map(|json| memory.hold(vec![json.into()])))
-}
-
-/// The hot keys of a row in a time range, from the history. `None` if nothing is recorded there.
-pub(crate) async fn recorded_hot_keys(
-    context: &Context,
-    history: &Arc<History>,
-    query: HotKeysQuery,
-) -> Result<Option<HotKeys>, NotReserved> {
-    let times = query.times.unwrap_or_default();
-    let (answer, _memory) = read(context, history, Counted::Keys, times, (MAX_ROWS, 8)).await?;
-    let range = if query.row.counts_its_range() {
-        let row = query.row.to_string();
-        history.run(move |store| store.newest_range(&row)).await?
-    } else {
-        None
-    };
-    Ok(context.compute(move || hot_keys_of_row(&query, &answer.table, range.as_ref())).await)
-}
-
-/// `range` is that of the row, if only the keys in it are wanted.
-fn hot_keys_of_row(query: &HotKeysQuery, table: &Table, range: Option<&RowMeta>) -> Option<HotKeys> {
-    let RowName { route_id, label, .. } = &query.row;
-    let of_row = |meta: &RowMeta| {
-        let has_label = label.is_none() || meta.label.as_deref().map(elastickv::protocol) == label.as_deref();
-        has_label && meta.route_ids.as_ref().is_some_and(|ids| ids.contains(route_id))
-    };
-    let (mut users, mut total) = (Vec::new(), 0_u64);
-    for (row, meta) in table.rows.iter().enumerate().filter(|(_, meta)| of_row(meta)) {
-        let requests = sum(table.counts(row).iter().copied());
-        if !is_key(meta) {
-            total = total.saturating_add(requests);
-        } else if range.is_none_or(|range| range.contains(meta.start_bytes())) {
-            total = total.saturating_add(requests);
-            users.push(UserKey::recorded(meta, requests));
-        }
-    }
-    let newest = *table.ends.last().filter(|_| total > 0)?;
-    users.sort_by_key(|user| Reverse(user.requests));
-    let snapshot_at = Timestamp::from_millisecond(newest).unwrap_or_default();
-    Some(HotKeys { snapshot_at, ..HotKeys::new(query, users, total, Answers::<()>::nobody().into_block()) })
-}
-
 #[cfg(test)]
 mod tests {
-    use async_std::task;
-
     use super::*;
-    use crate::{config::Config, http::Trust, nodes::Nodes};
 
     #[test]
     fn a_minute_without_writes_is_known_to_have_none() {
@@ -270,25 +202,5 @@ mod tests {
         }
         let keys = store.answer(&Wanted::all(Counted::Keys, 300_000), Rows::All, &mut ()).unwrap().table;
         assert_eq!((keys.ends, keys.nodes), (vec![120_000, 180_000], vec![vec![0, 1], vec![0, 1]]));
-    }
-
-    #[test]
-    fn a_picture_of_keys_uses_the_memory_budget_until_it_was_sent() {
-        let folder = tempfile::tempdir().unwrap();
-        let history = Arc::new(History::open(folder.path(), None).unwrap());
-        let key = RowMeta { bucket_id: "key:YQ==".to_owned(), start: Some(b"a".to_vec()), ..RowMeta::default() };
-        let column = Table::column(60_000, vec![1], [(key, 7)]);
-        history.store().add(Counted::Keys, 60_000, &column, &[]).unwrap();
-        let nodes = Arc::new(Nodes::default());
-        let snapshot = Arc::new(nodes.snapshot(1, Arc::new(Config::default()), Trust::default(), None));
-        let context = Context::for_single_nodes(&snapshot, Caller::default());
-        let query = MatrixQuery { by_key: true, ..MatrixQuery::default() };
-        let Ok(Some(answer)) = task::block_on(recorded_keys(&context, &history, query, false)) else {
-            panic!("no answer")
-        };
-        let length: usize = answer.iter().map(Bytes::len).sum();
-        assert_eq!(snapshot.limits.usage().memory, length as u64);
-        drop(answer);
-        assert_eq!(snapshot.limits.usage().memory, 0);
     }
 }

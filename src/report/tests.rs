@@ -1,12 +1,15 @@
 //! The story of a finding.
 
-use super::{MINUTE, START, cluster, merged, merged_row, normal, writes};
+use super::Story;
 use crate::{
-    commands::Commands,
-    findings::{Finding, Input, Kind, Story, Traffic, add_commands, find},
+    findings::{
+        Finding, Input, Kind, Traffic, add_commands, find,
+        tests::{MINUTE, START, cluster, merged, merged_row, normal, writes},
+    },
     history::{Event, Leader, NodeEventKind, UserNote},
     matrix::{Identities, RowMeta},
     merge::Merged,
+    node_metrics::Commands,
 };
 
 const HOT: usize = 7;

@@ -1,114 +1,23 @@
-//! How often clients use each command, and how long it takes: from the metrics of the nodes.
+//! How often clients used each command, and how long it took: from the history.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::sync::Arc;
 
-use async_std::task;
-use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
-use url::Url;
 
-use super::{
-    MatrixQuery,
-    recorded::{NotReserved, read},
-};
+use super::matrix::{NotReserved, read};
 use crate::{
-    commands::{Command, Commands, Growth, Protocol},
-    config::AdminUrl,
-    elastickv::{Metrics, Outcome},
-    history::{Counted, History, HistoryError},
-    matrix::to_f64,
-    nodes::{Caller, Context, Endpoint, Failure, Memory, Reason},
+    elastickv::Outcome,
+    history::{Counted, History},
+    matrix::{MatrixQuery, to_f64},
+    node_metrics::{Command, Commands, Protocol},
+    nodes::{Context, Memory},
 };
 
 /// The path of the commands.
 pub const COMMANDS_PATH: &str = "/admin/api/v1/keyviz/commands";
 
-/// Largest answer of a node that is read, bytes. With 512 DynamoDB tables, the most that a node reports, it has about 3 MB.
-const MAX_METRICS: u64 = 8 << 20;
-
-/// Asks each node for its metrics. The answer has the URL, and what the node says, or why it does not answer. Nobody is asked if
-/// `node_metrics.url` is not set.
-pub(super) fn ask_each(context: &Context) -> Vec<impl Future<Output = (String, Result<Metrics, Failure>)> + use<>> {
-    let snapshot = &context.snapshot;
-    let Some(url) = snapshot.additions.node_metrics_url.as_ref() else { return Vec::new() };
-    let hosts: BTreeSet<String> = if url.is_for_all() {
-        let nodes = snapshot.each_once();
-        nodes.iter().filter_map(|node| node.url()?.host_str().map(str::to_owned)).collect()
-    } else {
-        BTreeSet::from([String::new()])
-    };
-    // Nobody's session belongs there.
-    let caller = Caller { credentials: snapshot.for_metrics.clone(), ..Caller::default() };
-    // Nodes that hang may have used up the time.
-    let context = Context { caller: Arc::new(caller), ..context.with_new_deadline() };
-    let ask = |url: Url| {
-        let context = context.clone();
-        async move {
-            let (name, path, node) = (url.to_string(), url.path().to_owned(), Endpoint::from(url));
-            let answer = async {
-                let mut reply = context.get(&node, &path, "", MAX_METRICS).await?;
-                let text = reply.body().await?;
-                let metrics = task::spawn_blocking(move || Metrics::read(&String::from_utf8_lossy(&text))).await;
-                let message =
-                    "these are not the metrics of a node; write the address in the node's flag --metricsAddress";
-                if metrics.node.is_some() { Ok(metrics) } else { Err(Failure::new(Reason::Decode, message)) }
-            };
-            (name, answer.await)
-        }
-    };
-    hosts.iter().filter_map(|host| url.of_node(host)).map(ask).collect()
-}
-
-/// Only one of several nodes is asked.
-const ONE_NODE: &str = "only the node on this host is asked, and findings need all: start the nodes with --metricsAddress \
-    0.0.0.0:9090 and --metricsToken, and set node_metrics.url = \"http://{host}:9090/metrics\"";
-
-fn asks_one_of_several(context: &Context) -> bool {
-    let snapshot = &context.snapshot;
-    let is_for_all = snapshot.additions.node_metrics_url.as_ref().is_none_or(AdminUrl::is_for_all);
-    !is_for_all && snapshot.each_once().len() > 1
-}
-
-/// Asks all nodes for their metrics, and stores the requests since the last time. Returns why nodes did not answer.
-pub(crate) async fn record_commands(
-    context: &Context,
-    history: &Arc<History>,
-    growth: &Mutex<Growth>,
-) -> Result<Option<String>, HistoryError> {
-    let Some(step_ms) = history.run(|store| store.step_ms(Counted::Writes)).await? else { return Ok(None) };
-    let answers = join_all(ask_each(context)).await;
-    let now_ms = context.snapshot.clock().now_ms();
-    let mut error = None;
-    let growth = || growth.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut table = {
-        let mut growth = growth();
-        for (name, answer) in answers {
-            match answer {
-                Ok(metrics) => growth.add(metrics, now_ms, step_ms),
-                Err(failure) => error = error.or(Some(format!("{name}: {}", failure.message))),
-            }
-        }
-        growth.finished(now_ms)
-    };
-    let (ends, members) = (table.ends.clone(), context.snapshot.each_once());
-    let stored = history.run(move |store| {
-        let mut recorded = store.recorded(Counted::Commands)?;
-        let numbers = Growth::answered(&table)
-            .into_iter()
-            .map(|ids| recorded.numbers(members.iter().filter(|node| node.id().is_some_and(|id| ids.contains(&&*id)))));
-        table.nodes = numbers.collect();
-        store.add(Counted::Commands, step_ms, &table, &[])
-    });
-    stored.await?;
-    growth().forget(&ends);
-    Ok(error.or_else(|| asks_one_of_several(context).then(|| ONE_NODE.to_owned())))
-}
-
 /// What is recorded for this time, and the memory for it. `None` if there is nothing. Without a start, it is the last day.
-pub(super) async fn recorded_commands(
+pub(crate) async fn recorded_commands(
     context: &Context,
     history: &Arc<History>,
     (from_unix_ms, to_unix_ms): (Option<i64>, Option<i64>),

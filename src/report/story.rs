@@ -3,18 +3,16 @@
 
 use std::collections::BTreeMap;
 
-use super::{
-    Finding, Kind, Severity, Traffic,
-    commands::Effects,
-    curve::Curve,
-    picture::Picture,
-    summary::{MAX_NAME, cut, nouns, number, per_second, percent, preposition, utc},
-};
+use super::picture::Picture;
 use crate::{
-    commands::Commands,
+    findings::{
+        Curve, Effects, Finding, Kind, MAX_NAME, Severity, Traffic, cut, nouns, number, per_second, percent,
+        preposition, utc,
+    },
     history::{Event, Leader, NodeEventKind, UserNote},
     matrix::Series,
     merge::Merged,
+    node_metrics::Commands,
     text::{date, escape, plural},
 };
 

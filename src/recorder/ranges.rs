@@ -11,25 +11,24 @@ use std::{
 use async_std::task;
 use futures_util::future::join_all;
 
-use super::{
-    MatrixQuery, NodeQuery,
-    cluster::raft_groups,
-    matrix::{add_all_findings, options},
-    node_matrix::{
-        ALIGNING_WINDOWS, EachMatrix, NodeMatrix, WindowEnds, Windows, correct_times, expected_step_ms, in_cluster,
-        start_of_new, take_inputs,
-    },
-};
 use crate::{
     config::Step,
     history::{Counted, Event, History, HistoryError, Leader, MAX_STEP_MS, NodeEventKind, Recorded},
-    matrix::{Series, Table},
+    matrix::{MatrixQuery, NodeQuery, Series, Table},
     merge::{self, Merge, MergeInput, first_new, own_step},
     nodes::{Answers, Clock, Context, Deadline, Failure, Node, Reason},
+    questions::{
+        cluster::raft_groups,
+        matrix::{add_all_findings, options},
+        node_matrix::{
+            ALIGNING_WINDOWS, EachMatrix, NodeMatrix, WindowEnds, Windows, correct_times, expected_step_ms, in_cluster,
+            start_of_new, take_inputs,
+        },
+    },
 };
 
 /// How many windows of a node are fetched at once.
-pub(crate) const WINDOWS_AT_ONCE: i64 = 60;
+pub(super) const WINDOWS_AT_ONCE: i64 = 60;
 
 /// So many windows a node keeps, by default.
 const KEPT_WINDOWS: i64 = 1440;
@@ -37,7 +36,7 @@ const KEPT_WINDOWS: i64 = 1440;
 /// The ends of windows that nodes have told. Nodes count all series in the same windows, so each node is asked once, and not
 /// once for each series.
 #[derive(Default)]
-pub(crate) struct KnownWindows(Mutex<HashMap<Asked, Vec<i64>>>);
+pub(super) struct KnownWindows(Mutex<HashMap<Asked, Vec<i64>>>);
 
 /// The name of a node, and where the windows begin that it was asked for.
 type Asked = (String, Option<i64>);
@@ -61,7 +60,7 @@ impl KnownWindows {
 
 /// Finds the nodes that may have something to record in columns of `step_ms`. For each, the result is the end of its first new
 /// window, or earlier. By the cluster's clock, Unix milliseconds.
-pub(crate) async fn due(
+pub(super) async fn due(
     context: &Context,
     history: &Arc<History>,
     series: Series,
@@ -130,7 +129,7 @@ async fn find_new(
 
 /// Why nothing was recorded.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum NotRecorded {
+pub(super) enum NotRecorded {
     #[error(transparent)]
     History(#[from] HistoryError),
     #[error("the nodes want a session; name the cluster's key in auth.signing_key_file")]
@@ -142,7 +141,7 @@ pub(crate) enum NotRecorded {
 /// Asks all nodes for the windows after the recorded ones, and stores them in columns of `step_ms`. Fetches some windows at
 /// a time, beginning at about `from_ms`. Also notes which nodes restarted, and who leads the Raft groups. Returns where to
 /// go on.
-pub(crate) async fn record(
+pub(super) async fn record(
     context: &Context,
     history: &Arc<History>,
     series: Series,
@@ -280,7 +279,7 @@ impl New {
 
 /// The width of the columns to store, milliseconds. If the nodes seem to have another one than before, all their windows
 /// are looked at: a single missing window must not change the width. `None` if no node has two windows yet.
-pub(crate) async fn step_to_record(
+pub(super) async fn step_to_record(
     context: &Context,
     history: &Arc<History>,
     series: Series,

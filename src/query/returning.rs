@@ -10,12 +10,11 @@ use std::{
 
 use jiff::{Timestamp, ToSpan, tz::TimeZone};
 
-use super::MAX_ROWS;
 use crate::{
     elastickv::Requests,
     findings::{EARLY_OR_LATE_MS, Every, Finding, Found, Habit, Kind, Returns, Severity},
     history::{Counted, History, Rows, Wanted, is_key},
-    matrix::{RowMeta, Table, to_f64},
+    matrix::{MAX_ROWS, RowMeta, Table, to_f64},
     text,
 };
 

@@ -3,6 +3,10 @@
 //! Each node ends its windows at its own time. We ask all of them when the last one has ended its window. Then we record the hot
 //! keys and look for findings: an alert that wakes somebody depends on it.
 
+mod commands;
+mod hot_keys;
+mod ranges;
+
 use std::{
     mem,
     path::PathBuf,
@@ -19,25 +23,24 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use surf::http::Method;
 
-use super::{
-    configuration::Active,
-    others::{Recorders, body},
+use self::{
+    commands::record_commands,
+    hot_keys::record_hot_keys,
+    ranges::{KnownWindows, NotRecorded, WINDOWS_AT_ONCE, due, record, step_to_record},
 };
 use crate::{
-    commands::Growth,
     config::{AuthMode, Record},
     history::{BYTES_PER_CELL, Counted, History, HistoryError, Notes},
     matrix::Series,
-    nodes::{AskedFor, Context, Deadline, Node, Snapshot, TOLERANCE_MS},
-    questions::{
-        FINDINGS_PATH, FindingsAnswer, FindingsQuery, HISTORY_PATH, KnownWindows, NotRecorded, WINDOWS_AT_ONCE,
-        cluster_findings, copy_hot_keys, copy_missed, due, record, record_commands, record_hot_keys, step_to_record,
-    },
+    node_metrics::Growth,
+    nodes::{AskedFor, Context, Deadline, Node, Own, Snapshot, TOLERANCE_MS},
+    query::{FINDINGS_PATH, FindingsAnswer, FindingsQuery, cluster_findings},
+    replication::{HISTORY_PATH, Recorders, body, copy_hot_keys, copy_missed},
     session::Role,
 };
 
 /// The shortest pause between two recordings.
-pub(super) const MIN_PAUSE: Duration = Duration::from_secs(1);
+pub(crate) const MIN_PAUSE: Duration = Duration::from_secs(1);
 /// The longest pause between two recordings. A bit longer than the usual window.
 const MAX_PAUSE: Duration = Duration::from_secs(65);
 /// If a node is late, all are asked again after this part of a window.
@@ -63,7 +66,7 @@ const PART_FOR_SEARCH: u32 = 5;
 
 /// The open history, and how recording goes.
 #[derive(Default)]
-pub(super) struct Recorder {
+pub(crate) struct Recorder {
     history: ArcSwapOption<History>,
     state: Mutex<Recording>,
     /// What is unusual now, for the metrics.
@@ -79,7 +82,7 @@ pub(super) struct Recorder {
     /// Another daemon had no findings the last time, so this one searches itself if that is still so.
     has_waited: AtomicBool,
     /// The daemons that record.
-    pub(super) recorders: ArcSwap<Recorders>,
+    pub(crate) recorders: ArcSwap<Recorders>,
     /// How much time the history covers, milliseconds. `None` if this daemon can't record.
     covered_ms: Mutex<Option<i64>>,
     /// The configuration with which this daemon has tried to record the last time, and when.
@@ -127,27 +130,27 @@ pub(crate) struct NodeMetrics {
 
 impl Recorder {
     /// The history, if it is open. Callers get it only from [`Access`](super::Access).
-    pub(super) fn history(&self) -> Option<Arc<History>> {
+    pub(crate) fn history(&self) -> Option<Arc<History>> {
         self.history.load_full()
     }
 
     /// What was unusual a minute ago. `None` if nothing is recorded.
-    pub(super) fn findings(&self) -> Option<Arc<FindingsAnswer>> {
+    pub(crate) fn findings(&self) -> Option<Arc<FindingsAnswer>> {
         self.findings.load_full()
     }
 
     /// The same, but not if it is older than a few windows.
-    pub(super) fn recent_findings(&self) -> Option<Arc<FindingsAnswer>> {
+    pub(crate) fn recent_findings(&self) -> Option<Arc<FindingsAnswer>> {
         self.findings().filter(|known| age(known) < 3 * window(known).max(FINDINGS_PAUSE))
     }
 
     /// How much time the history covers, milliseconds. `None` if this daemon does not record.
-    pub(super) fn recorded_ms(&self) -> Option<i64> {
+    pub(crate) fn recorded_ms(&self) -> Option<i64> {
         self.covered_ms().filter(|_| !self.state().stands_by)
     }
 
     /// The same, also if this daemon only stands by. `None` if it can't record.
-    pub(super) fn covered_ms(&self) -> Option<i64> {
+    pub(crate) fn covered_ms(&self) -> Option<i64> {
         *self.covered_ms.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -155,7 +158,7 @@ impl Recorder {
         *self.covered_ms.lock().unwrap_or_else(PoisonError::into_inner) = covered_ms;
     }
 
-    pub(super) fn state(&self) -> Recording {
+    pub(crate) fn state(&self) -> Recording {
         self.state.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -171,9 +174,9 @@ impl Recorder {
         *before = Recording { others, stands_by: before.stands_by, is_copying: before.is_copying, ..state };
     }
 
-    /// Opens the history that the configuration names, and closes the one before.
-    pub(super) async fn open(&self, active: &Active) {
-        let (folder, open) = (active.history_folder(), self.history());
+    /// Opens the history in `folder`, and closes the one before.
+    pub(crate) async fn open(&self, folder: Option<PathBuf>) {
+        let open = self.history();
         let is_wanted = open.as_ref().map(|history| &history.folder) == folder.as_ref();
         if is_wanted && open.as_ref().is_none_or(|history| !history.is_stale()) {
             return;
@@ -219,11 +222,11 @@ impl Recorder {
     }
 
     /// Looks for the daemons that record. Returns when to do it again.
-    pub(super) async fn find_others(&self, active: &Active) -> Instant {
+    pub(crate) async fn find_others(&self, own: &Own) -> Instant {
         let started = Instant::now();
-        if active.snapshot.additions.record == Record::Auto {
-            ask_for_missing_ids(active).await;
-            let recorders = Recorders::find(&active.snapshot, self.can_record()).await;
+        if own.snapshot.additions.record == Record::Auto {
+            ask_for_missing_ids(own).await;
+            let recorders = Recorders::find(&own.snapshot, self.can_record()).await;
             if recorders.names() != self.recorders.load().names() {
                 // They can have recorded something else.
                 *self.compared() = None;
@@ -245,15 +248,14 @@ impl Recorder {
     }
 
     /// Records everything that is new, unless other daemons do so. Returns when there may be more.
-    pub(super) async fn record(&self, active: &Active) -> Instant {
-        self.open(active).await;
+    pub(crate) async fn record(&self, own: &Own) -> Instant {
         let (history, recorders) = (self.history(), self.recorders.load_full());
         // A history that is longer than that of the others must go on.
         let covered_ms = match &history {
             Some(history) => history.run(|store| store.covered_ms()).await.ok(),
             None => None,
         };
-        let generation = active.snapshot.generation;
+        let generation = own.snapshot.generation;
         let stands_by = recorders.are_enough() && !recorders.have_shorter(covered_ms) && !self.tries_again(generation);
         let can_record = self.can_record();
         let is_off = {
@@ -268,25 +270,25 @@ impl Recorder {
         };
         self.set_covered_ms(covered_ms.filter(|_| can_record));
         match history {
-            Some(history) if stands_by => self.stand_by(active, &history).await,
+            Some(history) if stands_by => self.stand_by(own, &history).await,
             Some(history) => {
                 *self.tried.lock().unwrap_or_else(PoisonError::into_inner) = Some((generation, Instant::now()));
-                self.record_in(active, history).await
+                self.record_in(own, history).await
             }
             None => Instant::now() + if is_off { PAUSE_AFTER_ERROR } else { MIN_PAUSE },
         }
     }
 
     /// Other daemons record. This one only deletes what is too old, and gets their findings for its metrics.
-    async fn stand_by(&self, active: &Active, history: &Arc<History>) -> Instant {
-        let error = tidy(history, &active.snapshot).await.err().map(|error| error.to_string());
+    async fn stand_by(&self, own: &Own, history: &Arc<History>) -> Instant {
+        let error = tidy(history, &own.snapshot).await.err().map(|error| error.to_string());
         // Requests since then would be spread over the whole time until this daemon records again, and old errors would look new.
         *self.commands.lock().unwrap_or_else(PoisonError::into_inner) = Growth::default();
         self.set_copying(false);
         let (recorders, before) = (self.recorders.load_full(), self.state());
         if !self.has_new_findings() {
-            self.copy_findings(active, &recorders).await;
-            copy_notes(active, history, &recorders).await;
+            self.copy_findings(own, &recorders).await;
+            copy_notes(own, history, &recorders).await;
         }
         let (size, times, _) = history.run(|store| store.facts()).await.unwrap_or_default();
         self.note(Recording {
@@ -297,50 +299,49 @@ impl Recorder {
             // What has failed may still do so. Only an attempt tells.
             error: error.or(before.error),
             missing: before.missing,
-            node_metrics: NodeMetrics::new(active, None),
+            node_metrics: NodeMetrics::new(own, None),
             ..Recording::default()
         });
         let window = self.findings().map_or(PAUSE_AFTER_ERROR, |findings| window(&findings));
         Instant::now() + (window / PART_OF_WINDOW).clamp(MIN_PAUSE, PAUSE_AFTER_ERROR)
     }
 
-    async fn record_in(&self, active: &Active, history: Arc<History>) -> Instant {
+    async fn record_in(&self, own: &Own, history: Arc<History>) -> Instant {
         let started = Instant::now();
         if matches!(history.run(|store| store.times()).await, Ok(None)) {
             // Other daemons can have more than nodes remember.
-            self.copy_missed(active, &history, Duration::ZERO).await;
+            self.copy_missed(own, &history, Duration::ZERO).await;
         }
         // In a large cluster, a long time is recorded piece by piece, one in each window, so that nodes have little to do.
         let is_urgent = self.recorders.load().is_empty();
         let windows = KnownWindows::default();
-        let mut recorded = record_writes(active, &history, is_urgent, &windows).await;
+        let mut recorded = record_writes(own, &history, is_urgent, &windows).await;
         let before = self.state();
-        let Newest { window, step, next } = newest_window(&history, &active.snapshot).await;
+        let Newest { window, step, next } = newest_window(&history, &own.snapshot).await;
         let is_new = self.is_new(window, step, is_urgent);
         for series in Series::ALL.into_iter().filter(|series| is_new && *series != Series::Writes) {
             if recorded.is_ok() {
-                recorded = record_series(active, &history, series, is_urgent, &windows).await;
+                recorded = record_series(own, &history, series, is_urgent, &windows).await;
             }
         }
         let hot_keys_error = match &recorded {
-            Ok(()) if !active.snapshot.config.history.hot_keys => None,
-            Ok(()) if is_new => self.record_keys(active, &history).await,
+            Ok(()) if !own.snapshot.config.history.hot_keys => None,
+            Ok(()) if is_new => self.record_keys(own, &history).await,
             Ok(()) => before.hot_keys_error,
             Err(_) => None,
         };
-        let metrics_error =
-            if is_new { self.record_commands(active, &history).await } else { before.node_metrics.error };
+        let metrics_error = if is_new { self.record_commands(own, &history).await } else { before.node_metrics.error };
         if is_new {
-            copy_notes(active, &history, &self.recorders.load_full()).await;
+            copy_notes(own, &history, &self.recorders.load_full()).await;
         }
         // By now, the nodes have told their time.
-        let tidied = tidy(&history, &active.snapshot).await;
+        let tidied = tidy(&history, &own.snapshot).await;
         let has_more = matches!(tidied, Ok(true));
         let recorded = recorded.and(tidied.map(drop).map_err(NotRecorded::History));
         self.findings_due.fetch_or(is_new, Ordering::Relaxed);
-        self.refresh_findings(active, &history).await;
+        self.refresh_findings(own, &history).await;
         if is_new && recorded.is_ok() && !has_more {
-            self.copy_missed(active, &history, step).await;
+            self.copy_missed(own, &history, step).await;
         }
         let (size, times, _) = history.run(|store| store.facts()).await.unwrap_or_default();
         let pause = match &recorded {
@@ -368,7 +369,7 @@ impl Recorder {
             error: error.or_else(|| before.error.filter(|_| has_more)),
             missing,
             hot_keys_error,
-            node_metrics: NodeMetrics::new(active, metrics_error),
+            node_metrics: NodeMetrics::new(own, metrics_error),
             ..Recording::default()
         });
         started + pause.clamp(MIN_PAUSE, MAX_PAUSE)
@@ -389,7 +390,7 @@ impl Recorder {
 
     /// Looks for findings if there is something new, but not too often. If no node answers, the next recording tries it
     /// again.
-    async fn refresh_findings(&self, active: &Active, history: &Arc<History>) {
+    async fn refresh_findings(&self, own: &Own, history: &Arc<History>) {
         if self.has_new_findings() || !self.findings_due.load(Ordering::Relaxed) {
             return;
         }
@@ -398,22 +399,22 @@ impl Recorder {
         let own_ms = self.covered_ms();
         let copies = recorders.have_longer(own_ms) || recorders.have_first() && !recorders.have_shorter(own_ms);
         if copies {
-            let has_some = self.copy_findings(active, &recorders).await;
+            let has_some = self.copy_findings(own, &recorders).await;
             // A daemon that has just begun to record has none before its next window.
             if has_some || !self.has_waited.load(Ordering::Relaxed) {
                 self.has_waited.store(!has_some, Ordering::Relaxed);
                 return;
             }
         }
-        let Ok(context) = asking(active).await else { return };
+        let Ok(context) = asking(own).await else { return };
         let findings = cluster_findings(&context, Some(history), FindingsQuery::default(), true).await.ok();
         self.findings_due.store(findings.is_none(), Ordering::Relaxed);
         self.findings.store(findings.map(Arc::new));
     }
 
     /// Takes the findings of another daemon, to spare the nodes. Returns whether it had any.
-    async fn copy_findings(&self, active: &Active, recorders: &Recorders) -> bool {
-        let found = recorders.ask_for_own(active, None, (FINDINGS_PATH, ""), AskedFor::Daemon).await;
+    async fn copy_findings(&self, own: &Own, recorders: &Recorders) -> bool {
+        let found = recorders.ask_for_own(own, None, (FINDINGS_PATH, ""), AskedFor::Daemon).await;
         let found: Option<FindingsAnswer> = found.and_then(|found| serde_json::from_slice(&found).ok());
         let has_some = found.is_some();
         self.findings.store(found.map(Arc::new).or_else(|| self.recent_findings()));
@@ -421,12 +422,12 @@ impl Recorder {
     }
 
     /// What is unusual at this moment, for people. The other findings can be from the window before. `None` if nothing is recorded.
-    pub(super) async fn findings_now(&self, active: &Active) -> Option<Arc<FindingsAnswer>> {
+    pub(crate) async fn findings_now(&self, own: &Own) -> Option<Arc<FindingsAnswer>> {
         let (history, recorders, own_ms) = (self.history()?, self.recorders.load_full(), self.recorded_ms());
         let found = if recorders.have_longer(own_ms) {
-            let found = recorders.ask_for_own(active, own_ms, (FINDINGS_PATH, ""), AskedFor::Caller).await;
+            let found = recorders.ask_for_own(own, own_ms, (FINDINGS_PATH, ""), AskedFor::Caller).await;
             found.and_then(|found| serde_json::from_slice(&found).ok())
-        } else if let Ok(context) = asking(active).await {
+        } else if let Ok(context) = asking(own).await {
             cluster_findings(&context, Some(&history), FindingsQuery::default(), true).await.ok()
         } else {
             None
@@ -439,16 +440,16 @@ impl Recorder {
     }
 
     /// Copies what other daemons have recorded, and this one has missed. `step` is the length of a window.
-    async fn copy_missed(&self, active: &Active, history: &Arc<History>, step: Duration) {
+    async fn copy_missed(&self, own: &Own, history: &Arc<History>, step: Duration) {
         if self.compared().is_some_and(|at| at.elapsed() < step * WINDOWS_BETWEEN_COMPARISONS) {
             return;
         }
-        let all = Recorders::find_all(&active.snapshot).await;
+        let all = Recorders::find_all(&own.snapshot).await;
         let (mut has_more, end) = (false, Instant::now() + COPY_TIME);
         for daemon in all.to_copy(self.covered_ms().unwrap_or_default()) {
             self.set_copying(true);
-            let ask = |query: String| async move { daemon.ask_for_copy(active, (HISTORY_PATH, &query)).await };
-            match copy_missed(&active.snapshot, history, ask, end).await {
+            let ask = |query: String| async move { daemon.ask_for_copy(own, (HISTORY_PATH, &query)).await };
+            match copy_missed(&own.snapshot, history, ask, end).await {
                 Ok(Some((columns, is_unfinished))) if columns > 0 => {
                     has_more |= is_unfinished;
                     let name = daemon.name();
@@ -473,20 +474,20 @@ impl Recorder {
 
     /// Records the hot keys. Returns why this is not possible. Nodes write each question for hot keys to their audit log.
     /// Therefore only one daemon asks them, and the next one copies what that one has recorded.
-    async fn record_keys(&self, active: &Active, history: &Arc<History>) -> Option<String> {
+    async fn record_keys(&self, own: &Own, history: &Arc<History>) -> Option<String> {
         if let Some(first) = self.recorders.load_full().first() {
-            let ask = |query: String| async move { first.ask_for_copy(active, (HISTORY_PATH, &query)).await };
-            return copy_hot_keys(&active.snapshot, history, ask).await.err().map(|error| error.to_string());
+            let ask = |query: String| async move { first.ask_for_copy(own, (HISTORY_PATH, &query)).await };
+            return copy_hot_keys(&own.snapshot, history, ask).await.err().map(|error| error.to_string());
         }
-        let context = asking(active).await.ok()?;
-        let caller = Arc::new(active.own_caller(Role::Full));
+        let context = asking(own).await.ok()?;
+        let caller = Arc::new(own.caller(Role::Full));
         record_hot_keys(&context, &caller, history).await.unwrap_or_else(|error| Some(error.to_string()))
     }
 
     /// Records how often clients used each command, if nodes tell. Returns why a node did not answer.
-    async fn record_commands(&self, active: &Active, history: &Arc<History>) -> Option<String> {
-        active.snapshot.additions.node_metrics_url.as_ref()?;
-        match asking(active).await {
+    async fn record_commands(&self, own: &Own, history: &Arc<History>) -> Option<String> {
+        own.snapshot.additions.node_metrics_url.as_ref()?;
+        match asking(own).await {
             Ok(context) => {
                 let recorded = record_commands(&context, history, &self.commands).await;
                 recorded.unwrap_or_else(|error| Some(error.to_string()))
@@ -497,8 +498,8 @@ impl Recorder {
 }
 
 impl NodeMetrics {
-    fn new(active: &Active, error: Option<String>) -> Self {
-        Self { is_set: active.snapshot.additions.node_metrics_url.is_some(), error }
+    fn new(own: &Own, error: Option<String>) -> Self {
+        Self { is_set: own.snapshot.additions.node_metrics_url.is_some(), error }
     }
 }
 
@@ -514,8 +515,8 @@ fn window(findings: &FindingsAnswer) -> Duration {
 
 /// Takes over the notes of the first daemon, and tells it what it does not know: it was away, or this one had notes of its own before.
 /// So they are not lost with one daemon.
-async fn copy_notes(active: &Active, history: &Arc<History>, recorders: &Recorders) -> Option<()> {
-    let (snapshot, caller) = (&active.snapshot, active.own_caller(Role::Full));
+async fn copy_notes(own: &Own, history: &Arc<History>, recorders: &Recorders) -> Option<()> {
+    let (snapshot, caller) = (&own.snapshot, own.caller(Role::Full));
     let send = async |request: (Method, Vec<u8>), query: &str| {
         recorders.send_to_first(snapshot, request, query, (&caller, AskedFor::Daemon)).await
     };
@@ -532,53 +533,53 @@ async fn copy_notes(active: &Active, history: &Arc<History>, recorders: &Recorde
 }
 
 /// For asking all nodes.
-async fn asking(active: &Active) -> Result<Context, NotRecorded> {
-    let context = Context::new(&active.snapshot, active.own_caller(Role::ReadOnly)).await;
+async fn asking(own: &Own) -> Result<Context, NotRecorded> {
+    let context = Context::new(&own.snapshot, own.caller(Role::ReadOnly)).await;
     context.map_err(|failure| NotRecorded::NoAnswer(failure.message))
 }
 
 /// The ids of the nodes decide which daemons record.
-async fn ask_for_missing_ids(active: &Active) {
-    let snapshot = &active.snapshot;
-    let has_session = snapshot.config.auth.mode != AuthMode::Forward || active.candidate.materials.sessions.is_some();
+async fn ask_for_missing_ids(own: &Own) {
+    let snapshot = &own.snapshot;
+    let has_session = snapshot.config.auth.mode != AuthMode::Forward || own.sessions.is_some();
     let is_missing = |node: &Arc<Node>| node.id().is_none() && snapshot.daemon_beside(node).is_some();
     if has_session && snapshot.others().iter().any(is_missing) {
-        Context { snapshot: snapshot.select_unidentified(), ..active.own_context() }.ask_for_ids().await;
+        Context { snapshot: snapshot.select_unidentified(), ..own.context() }.ask_for_ids().await;
     }
 }
 
 /// Records the new windows of all nodes. Only writes decide whether there is something new, so the other series need to be asked for
 /// only once per window.
 async fn record_writes(
-    active: &Active,
+    own: &Own,
     history: &Arc<History>,
     is_urgent: bool,
     windows: &KnownWindows,
 ) -> Result<(), NotRecorded> {
-    let snapshot = &active.snapshot;
+    let snapshot = &own.snapshot;
     let members = snapshot.each_once();
     let now_ms = snapshot.clock().now_ms();
     history.run(move |history| history.set_members(&members, now_ms)).await?;
-    record_series(active, history, Series::Writes, is_urgent, windows).await
+    record_series(own, history, Series::Writes, is_urgent, windows).await
 }
 
 /// Nodes that were away are asked for some windows at a time, the oldest first. If it is not urgent, the others are left for the
 /// next time.
 async fn record_series(
-    active: &Active,
+    own: &Own,
     history: &Arc<History>,
     series: Series,
     is_urgent: bool,
     windows: &KnownWindows,
 ) -> Result<(), NotRecorded> {
-    let context = asking(active).await?;
+    let context = asking(own).await?;
     let Some(step_ms) = step_to_record(&context, history, series, windows).await? else { return Ok(()) };
     let mut waiting = due(&context, history, series, step_ms, windows).await?;
     let (mut answered, mut error) = (false, None);
     while let Some(from_ms) = waiting.iter().copied().min() {
         waiting.retain(|due| *due >= from_ms.saturating_add(WINDOWS_AT_ONCE * step_ms));
         // All nodes are asked: some may have recorded the same writes already.
-        match record(&asking(active).await?, history, series, step_ms, from_ms).await {
+        match record(&asking(own).await?, history, series, step_ms, from_ms).await {
             Ok(more) => {
                 answered = true;
                 waiting.extend(more);

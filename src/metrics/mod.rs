@@ -24,10 +24,11 @@ use rustix::process::{Resource, getrlimit};
 mod findings;
 
 pub(crate) use self::findings::Naming;
+pub use crate::{http::Connections, nodes::CallResult};
 use crate::{
     nodes::{MemberSource, Usage},
     process_limits::CONNECTIONS,
-    questions::FindingsAnswer,
+    query::FindingsAnswer,
 };
 
 /// The start of every metric's name.
@@ -63,36 +64,6 @@ pub struct Metrics {
     reload_ok: Number,
     reload_ok_at: Gauge,
     connections: Connections,
-}
-
-/// The result of one call to a node.
-#[derive(Clone, Copy, Debug)]
-pub struct CallResult<'a> {
-    /// The node's name.
-    pub node: &'a str,
-    /// `ok`, or why the call failed.
-    pub reason: &'static str,
-    /// How long the call took.
-    pub duration: Duration,
-    /// How many bytes of the body were read.
-    pub bytes: u64,
-}
-
-/// Counts the connections of a server. Clones share their values.
-#[derive(Clone, Debug, Default)]
-pub struct Connections {
-    /// Open now.
-    pub open: Gauge,
-    /// Accepted within the limit.
-    pub accepted: Counter,
-    /// Refused, because there were too many.
-    pub refused: Counter,
-    /// Closed for a new connection while they were idle.
-    pub evicted: Counter,
-    /// Closed because the client did not read its answer.
-    pub stalled: Counter,
-    /// Failed attempts to accept a connection.
-    pub accept_errors: Counter,
 }
 
 /// Values that are read when Prometheus asks.
@@ -147,7 +118,7 @@ impl Default for Metrics {
                 "config_last_reload_success_timestamp_seconds",
                 "Time of the last successful attempt to reload",
             ),
-            connections: Connections::registered(all),
+            connections: connections(all),
             registry,
         };
         // All counters begin with the value 0. Otherwise `rate()` in Prometheus would miss the first event.
@@ -258,22 +229,20 @@ impl Metrics {
     }
 }
 
-impl Connections {
-    fn registered(registry: &mut Registry) -> Self {
-        // The only reason. Alerts may ask for it.
-        let by_reason = registry.sub_registry_with_label(("reason".into(), "limit".into()));
-        let refused = registered(by_reason, "connections_refused", "Connections over the limit");
-        let max: Number = registered(registry, "connections_max", "Most connections of clients at the same time");
-        max.set(CONNECTIONS as u64);
-        let stalled = "Connections closed because the client did not read its answer";
-        Self {
-            open: registered(registry, "connections", "Open connections of clients"),
-            accepted: registered(registry, "connections_accepted", "Connections accepted within the limit"),
-            refused,
-            evicted: registered(registry, "connections_evicted", "Idle connections closed for a new one at the limit"),
-            stalled: registered(registry, "connections_stalled", stalled),
-            accept_errors: registered(registry, "accept_errors", "Failed attempts to accept a connection"),
-        }
+fn connections(registry: &mut Registry) -> Connections {
+    // The only reason. Alerts may ask for it.
+    let by_reason = registry.sub_registry_with_label(("reason".into(), "limit".into()));
+    let refused = registered(by_reason, "connections_refused", "Connections over the limit");
+    let max: Number = registered(registry, "connections_max", "Most connections of clients at the same time");
+    max.set(CONNECTIONS as u64);
+    let stalled = "Connections closed because the client did not read its answer";
+    Connections {
+        open: registered(registry, "connections", "Open connections of clients"),
+        accepted: registered(registry, "connections_accepted", "Connections accepted within the limit"),
+        refused,
+        evicted: registered(registry, "connections_evicted", "Idle connections closed for a new one at the limit"),
+        stalled: registered(registry, "connections_stalled", stalled),
+        accept_errors: registered(registry, "accept_errors", "Failed attempts to accept a connection"),
     }
 }
 

@@ -5,15 +5,13 @@ use std::{slice, sync::Arc};
 use bytes::Bytes;
 use serde::Serialize;
 
-use super::{
-    ClusterMatrix, InvalidQuery, MatrixQuery, NoMatrix, matrix::cluster_matrix_at, node_matrix::expected_step_ms,
-};
 use crate::{
     config::Step,
     history::{self, History, HistoryError, Rows, Store, Wanted},
-    matrix::{Series, first, series},
+    matrix::{InvalidQuery, MatrixQuery, Series, first, series},
     merge::CountedWindow,
     nodes::{Context, FanoutBlock},
+    questions::{ClusterMatrix, NoMatrix, matrix::cluster_matrix_at, node_matrix::expected_step_ms},
 };
 
 /// The path of a single cell.

@@ -16,17 +16,17 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{
-    InvalidQuery, MAX_ROWS, MatrixQuery,
-    recorded::{NotReserved, about_history, reserve},
-};
 use crate::{
-    commands::Commands,
     elastickv::{Requests, Scope, is_read},
     findings::per_second,
     history::{Answer, Counted, History, HistoryError, Rows, Store, Wanted, is_key},
-    matrix::{Cells, Extras, Frame, Note, RowMeta, Series, Sum, Table, first, keep_hottest, sum, to_f64},
+    matrix::{
+        Cells, Extras, Frame, InvalidQuery, MAX_ROWS, MatrixQuery, Note, RowMeta, Series, Sum, Table, first,
+        keep_hottest, sum, to_f64,
+    },
+    node_metrics::Commands,
     nodes::{Answers, Context, LATEST_MS, Memory},
+    query::{NotReserved, about_history, reserve},
     words::words,
 };
 
@@ -724,7 +724,7 @@ mod tests {
         let wanted = query.wanted(Counted::Writes, START + 2 * DAY_MS);
         let show = || {
             let answer = history.store().answer(&wanted[0], Rows::Hottest(MAX_ROWS), &mut ()).unwrap();
-            super::super::recorded::encode(&answer, &query.matrix, &Answers::<()>::nobody().into_block()).len()
+            crate::query::encode(&answer, &query.matrix, &Answers::<()>::nobody().into_block()).len()
         };
         let compare = || {
             let pair = Pair::new(answers(&mut history.store(), wanted, MAX_ROWS).unwrap(), Counted::Writes, DAY_MS);

@@ -1,0 +1,19 @@
+//! Answers from the history and the nodes together: what is recorded comes from the file, and nodes are asked for the rest.
+
+mod cell;
+mod commands;
+mod findings;
+mod hot_keys;
+mod matrix;
+mod returning;
+
+pub use cell::{CELL_PATH, CellQuery};
+pub(crate) use cell::{NoCell, cluster_cell};
+pub use commands::COMMANDS_PATH;
+pub(crate) use commands::{CommandsAnswer, commands_answer, recorded_commands};
+pub use findings::{FINDINGS_PATH, Findings, FindingsAnswer, FindingsQuery, Hottest, Restarts};
+pub(crate) use findings::{Looked, cluster_findings, look};
+pub(crate) use hot_keys::{recorded_hot_keys, recorded_keys};
+#[cfg(test)]
+pub(crate) use matrix::encode;
+pub(crate) use matrix::{Asked, NoRecorded, NotReserved, about_history, read, recorded_matrix, reserve};
