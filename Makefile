@@ -163,7 +163,7 @@ test-image: ## test the program in the root folder of the image; needs root
 
 .PHONY: fuzz
 fuzz: nightly $(TOOLS)/bin/cargo-fuzz ## run each fuzz target for T=60 seconds; needs a nightly toolchain
-	@PATH="$(CURDIR)/$(TOOLS)/bin:$$PATH" CARGO='$(CARGO)' fuzz/run $(T)
+	@PATH="$(CURDIR)/$(TOOLS)/bin:$$PATH" CARGO='$(CARGO)' .fuzz/run $(T)
 
 .PHONY: nightly
 nightly:

@@ -1,7 +1,7 @@
 //! Loads any bytes as a configuration file. Either each mistake is reported with its place and a reason, or the
 //! configuration follows all rules and can be printed and loaded again.
 //!
-//! `cargo +nightly fuzz run config fuzz/corpus/config tests/fixtures/config`
+//! `cargo +nightly fuzz run --fuzz-dir .fuzz config .fuzz/corpus/config tests/fixtures/config`
 
 #![no_main]
 

@@ -1,7 +1,7 @@
 //! Decodes any bytes as a matrix. The decoder must accept the same bytes as a second, simple decoder, with the same
 //! result. If we encode this result and decode it again, it must not change.
 //!
-//! `cargo +nightly fuzz run decode fuzz/corpus/decode fuzz/seeds/decode`
+//! `cargo +nightly fuzz run --fuzz-dir .fuzz decode .fuzz/corpus/decode .fuzz/seeds/decode`
 
 #![no_main]
 

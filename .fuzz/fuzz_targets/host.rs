@@ -1,7 +1,7 @@
 //! Sends any bytes as the head of a request, over a socket. The server must answer, and accept the request only if its
 //! `Host` header names this host.
 //!
-//! `cargo +nightly fuzz run host fuzz/corpus/host fuzz/seeds/host`
+//! `cargo +nightly fuzz run --fuzz-dir .fuzz host .fuzz/corpus/host .fuzz/seeds/host`
 
 #![no_main]
 

@@ -1,7 +1,7 @@
 //! Sends any bytes as a peer's answer, over a socket. Only a complete answer with status 200 is a success, and its body
 //! must arrive unchanged. Errors must not contain the session.
 //!
-//! `cargo +nightly fuzz run peer_answer fuzz/corpus/peer_answer fuzz/seeds/peer_answer`
+//! `cargo +nightly fuzz run --fuzz-dir .fuzz peer_answer .fuzz/corpus/peer_answer .fuzz/seeds/peer_answer`
 
 #![no_main]
 

@@ -1,7 +1,7 @@
 //! Reads any text as the query of a matrix request. The result must follow the documentation, and the query that nodes
 //! get must mean the same.
 //!
-//! `cargo +nightly fuzz run query fuzz/corpus/query fuzz/seeds/query`
+//! `cargo +nightly fuzz run --fuzz-dir .fuzz query .fuzz/corpus/query .fuzz/seeds/query`
 
 #![no_main]
 

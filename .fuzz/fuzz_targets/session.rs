@@ -1,7 +1,7 @@
 //! Checks any text as a session. It must be valid exactly if the documented rules allow it. The first character selects
 //! the key that signs the rest of the text, so the inputs include valid signatures.
 //!
-//! `cargo +nightly fuzz run session fuzz/corpus/session fuzz/seeds/session`
+//! `cargo +nightly fuzz run --fuzz-dir .fuzz session .fuzz/corpus/session .fuzz/seeds/session`
 
 #![no_main]
 

@@ -14,7 +14,7 @@ const TEST: Cluster = Cluster::TEST;
 /// The session was made with Python's `hmac` and `base64`.
 #[test]
 fn the_oracle_accepts_a_session_that_another_program_made() {
-    let session = include_str!("../../fuzz/seeds/session/whole.txt");
+    let session = include_str!("../../.fuzz/seeds/session/whole.txt");
     assert!(is_valid(session, NOW, &[&TEST.signing]));
     assert!(!is_valid(session, NOW, &[&TEST.previous]));
 }
