@@ -12,7 +12,9 @@ use std::{
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-/// The control socket of an installed package. If it exists, tests without a daemon are skipped.
+use crate::support::left_out;
+
+/// The control socket of an installed package. If it exists, tests without a daemon are left out.
 const PACKAGE_SOCKET: &str = "/run/keyviz-fanout/control.sock";
 
 struct CommandOutput {
@@ -210,7 +212,7 @@ fn without_a_running_daemon_the_exit_code_is_1() {
 #[test]
 fn without_a_control_socket_the_exit_code_is_2() {
     if Path::new(PACKAGE_SOCKET).exists() {
-        return;
+        return left_out("the daemon of the package runs on this host");
     }
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("config.toml");

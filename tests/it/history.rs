@@ -70,6 +70,19 @@ fn wait_for(daemon: &DaemonProcess, query: &str, what: &str, holds: impl Fn(&Val
     task::block_on(eventually(what, async || Some(matrix(daemon, query)).filter(&holds)))
 }
 
+/// Waits until the recorder has asked the nodes for all series once more, and has stored what they had. That takes three rounds: the
+/// first one may have begun before, and without a new window, only every second one asks for more than the writes.
+fn wait_for_recorder(daemon: &DaemonProcess) {
+    for _ in 0..3 {
+        wait_for_round(daemon);
+    }
+}
+
+fn wait_for_round(daemon: &DaemonProcess) {
+    let before = daemon.config()["history"]["last_write"].take();
+    daemon.wait_for_config("a round of the recorder", |config| config["history"]["last_write"] != before);
+}
+
 fn assert_responded(matrix: &Value, responded: u64, expected: u64, complete: bool) {
     let fanout = &matrix["fanout"];
     assert_eq!((&fanout["responded"], &fanout["expected"]), (&responded.into(), &expected.into()), "{fanout}");
@@ -192,14 +205,14 @@ fn a_node_that_was_away_adds_its_windows_later_and_nothing_counts_twice() {
         matrix["column_nodes"][0] == 3 && matrix["history"]["columns"] == 12
     });
     assert_eq!(row(&after, "a")[..10], [1020 * 60; 10]);
-    thread::sleep(Duration::from_secs(2));
+    wait_for_recorder(&daemon);
     assert_eq!(row(&matrix(&daemon, "series=reads"), "a")[..10], [1020 * 3; 10]);
     assert_eq!(row(&matrix(&daemon, ""), "a")[..10], [1010; 10], "equal windows of writes count once");
 
     // Under another address, it is still the same node. The daemon starts again, too.
     drop(daemon);
     let daemon = DaemonProcess::start(&text.replace("127.0.0.1", "localhost"));
-    thread::sleep(Duration::from_secs(3));
+    wait_for_recorder(&daemon);
     assert_eq!(row(&matrix(&daemon, "series=reads"), "a")[..10], [1020 * 3; 10]);
 }
 

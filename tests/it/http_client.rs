@@ -15,6 +15,8 @@ use surf::{
     http::{Request, Url},
 };
 
+use crate::support::left_out;
+
 /// A peer that accepts one connection and passes it to `serve`.
 pub(crate) async fn peer<F>(serve: impl FnOnce(TcpStream) -> F + Send + 'static) -> SocketAddr
 where
@@ -168,8 +170,7 @@ fn urls_can_have_a_name_or_an_ipv6_address() {
     run(async {
         let address = peer_with_answer("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").await;
         assert_eq!(call(get(format!("http://localhost:{}/", address.port()))).await.unwrap().status(), 200);
-        // Not every machine has IPv6.
-        let Ok(listener) = TcpListener::bind("[::1]:0").await else { return };
+        let Ok(listener) = TcpListener::bind("[::1]:0").await else { return left_out("this host has no IPv6") };
         let address = listener.local_addr().unwrap();
         let accepted = task::spawn(async move {
             let (mut stream, _) = listener.accept().await.unwrap();

@@ -16,7 +16,7 @@ use crate::{
     daemon::sample,
     running::{DaemonProcess, config_text, get, keyviz, run_with_files},
     stub::Stub,
-    support::{TIMEOUT, eventually},
+    support::{TIMEOUT, eventually, left_out},
 };
 
 const READY: &str = "/admin/readyz";
@@ -89,8 +89,7 @@ fn ten_thousand_half_open_connections_do_not_block_others() {
     let needed = CROWD as u64 + 2000;
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if maximum.is_some_and(|maximum| maximum < needed) {
-        println!("skipped: the hard limit on open files is {maximum:?}, and this test needs {needed}");
-        return;
+        return left_out(&format!("it needs {needed} open files, and the hard limit is lower"));
     }
     if current.is_some_and(|current| current < needed) {
         setrlimit(Resource::Nofile, Rlimit { current: Some(needed), maximum }).unwrap();

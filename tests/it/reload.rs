@@ -1,6 +1,6 @@
 //! Edits of the configuration file: a valid edit takes effect, an invalid one is refused and changes nothing.
 
-#![expect(clippy::print_stdout, reason = "the output says which tests were skipped and how long edits took")]
+#![expect(clippy::print_stdout, reason = "the output says how long edits took")]
 
 mod edge_cases;
 mod fake_systemd;

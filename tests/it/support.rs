@@ -1,6 +1,12 @@
 //! Helpers for tests of several areas.
 
-use std::time::{Duration, Instant};
+use std::{
+    env,
+    io::{self, Write},
+    process::Command,
+    thread,
+    time::{Duration, Instant},
+};
 
 use async_std::task;
 
@@ -17,4 +23,42 @@ pub(crate) async fn eventually<T>(what: &str, mut attempt: impl AsyncFnMut() -> 
         assert!(begin.elapsed() < TIMEOUT, "timeout after {TIMEOUT:?} while waiting for {what}");
         task::sleep(Duration::from_millis(20)).await;
     }
+}
+
+/// Says that the current test can't run on this machine. `tests/run` lists such tests at the end, and fails in CI.
+pub(crate) fn left_out(why: &str) {
+    // What `eprintln!` prints is hidden if the test passes.
+    let line = format!("\nLEFT OUT {}: {why}\n", test_name());
+    io::stderr().write_all(line.as_bytes()).unwrap();
+}
+
+/// Runs `test` where it may mount file systems, also for a user who is not root: the current test starts again, in a user and
+/// mount namespace of its own. Its mounts end with it.
+pub(crate) fn with_own_mounts(test: impl FnOnce()) {
+    const INSIDE: &str = "KEYVIZ_TEST_HAS_OWN_MOUNTS";
+    if env::var_os(INSIDE).is_some() {
+        return test();
+    }
+    let unshare = || {
+        let mut command = Command::new("unshare");
+        command.args(["--user", "--map-root-user", "--mount"]).env(INSIDE, "1");
+        command
+    };
+    let probe = unshare().args(["mount", "-t", "tmpfs", "tmpfs"]).arg(env::temp_dir()).output();
+    if !probe.is_ok_and(|probe| probe.status.success()) {
+        return left_out("it mounts a file system, which needs user namespaces");
+    }
+    let output = unshare().arg(env::current_exe().unwrap()).args(["--exact", &test_name()]).output().unwrap();
+    let said = String::from_utf8_lossy(&output.stdout);
+    assert!(said.contains("ok. 1 passed"), "{said}{}", String::from_utf8_lossy(&output.stderr));
+}
+
+/// Runs the cases of a test at the same time, because they mostly wait.
+pub(crate) fn side_by_side<T: Send>(cases: impl IntoIterator<Item = T>, check: impl Fn(T) + Sync) {
+    thread::scope(|scope| cases.into_iter().for_each(|case| drop(scope.spawn(|| check(case)))));
+}
+
+/// Each test runs in a thread with its name.
+fn test_name() -> String {
+    thread::current().name().unwrap().to_owned()
 }

@@ -1,11 +1,9 @@
 //! Nodes with wrong clocks.
 
-use std::{thread, time::Duration};
-
 use serde_json::Value;
 
-use super::{Node, add_seconds, columns, config, count, matrix, start, total, wait_for};
-use crate::running::DaemonProcess;
+use super::{Node, add_seconds, columns, config, count, matrix, start, total, wait_for, wait_for_round};
+use crate::{running::DaemonProcess, support::side_by_side};
 
 /// Waits until all windows are recorded once, and checks that this stays so.
 fn assert_recorded_once(daemon: &DaemonProcess, windows: u64) {
@@ -13,29 +11,32 @@ fn assert_recorded_once(daemon: &DaemonProcess, windows: u64) {
     let all = "from_unix_ms=1&to_unix_ms=9999999999999";
     let what = format!("{windows} recorded windows");
     wait_for(daemon, all, &what, |matrix| total(matrix) == windows && matrix["history"]["columns"] == columns(matrix));
-    for _ in 0..5 {
-        thread::sleep(Duration::from_millis(700));
+    for _ in 0..3 {
+        wait_for_round(daemon);
         assert_eq!(total(&matrix(daemon, all)), windows);
     }
 }
 
 #[test]
 fn windows_count_once_when_a_nodes_clock_is_set_back() {
-    for (ahead, restarts) in [(5000, false), (3_600_000, false), (3_600_000, true), (1_000_000_000, false)] {
-        let (folder, start, node) = (tempfile::tempdir().unwrap(), start(), Node::start("n1"));
-        let daemon = DaemonProcess::start(&config(folder.path(), &[&node], ""));
-        node.set_clock_ahead(ahead);
-        add_seconds(&node, start + ahead, 1..6, |_| 1);
-        assert_recorded_once(&daemon, 5);
-        let node = if restarts { node.restart("n1") } else { node };
-        node.set_clock_ahead(0);
-        add_seconds(&node, start + 100, 4..10, |_| 1);
-        assert_recorded_once(&daemon, 11);
-        add_seconds(&node, start + 100, 10..13, |_| 1);
-        assert_recorded_once(&daemon, 14);
-        // Without a time range, the answer has the last day, not the wrong one.
-        assert!(total(&matrix(&daemon, "")) >= 9);
-    }
+    side_by_side(
+        [(5000, false), (3_600_000, false), (3_600_000, true), (1_000_000_000, false)],
+        |(ahead, restarts)| {
+            let (folder, start, node) = (tempfile::tempdir().unwrap(), start(), Node::start("n1"));
+            let daemon = DaemonProcess::start(&config(folder.path(), &[&node], ""));
+            node.set_clock_ahead(ahead);
+            add_seconds(&node, start + ahead, 1..6, |_| 1);
+            assert_recorded_once(&daemon, 5);
+            let node = if restarts { node.restart("n1") } else { node };
+            node.set_clock_ahead(0);
+            add_seconds(&node, start + 100, 4..10, |_| 1);
+            assert_recorded_once(&daemon, 11);
+            add_seconds(&node, start + 100, 10..13, |_| 1);
+            assert_recorded_once(&daemon, 14);
+            // Without a time range, the answer has the last day, not the wrong one.
+            assert!(total(&matrix(&daemon, "")) >= 9);
+        },
+    );
 }
 
 #[test]
@@ -66,7 +67,7 @@ fn a_node_with_impossible_times_does_not_stop_the_recorder() {
 #[test]
 fn a_node_with_a_wrong_clock_counts_at_the_right_time() {
     const YEAR_MS: i64 = 365 * 24 * 3_600_000;
-    for wrong in [YEAR_MS, -YEAR_MS, 5 * 3_600_000] {
+    side_by_side([YEAR_MS, -YEAR_MS, 5 * 3_600_000], |wrong| {
         let (folder, start) = (tempfile::tempdir().unwrap(), start());
         let nodes = [Node::start("n1"), Node::start("n2"), Node::start("n3")];
         let add = |seconds: std::ops::Range<i64>, ahead: i64| {
@@ -93,12 +94,12 @@ fn a_node_with_a_wrong_clock_counts_at_the_right_time() {
         wait_for(&daemon, "", "windows after the clock was set", is_recorded(13));
         let lately = format!("from_unix_ms={}", start - 1000);
         wait_for(&daemon, &lately, "the same without an end", is_recorded(13));
-    }
+    });
 }
 
 #[test]
 fn a_clock_can_be_set_while_the_daemon_is_down() {
-    for wrong in [5 * 3_600_000, -5 * 3_600_000] {
+    side_by_side([5 * 3_600_000, -5 * 3_600_000], |wrong| {
         let (folder, start) = (tempfile::tempdir().unwrap(), start());
         let nodes = [Node::start("n1"), Node::start("n2"), Node::start("n3")];
         let add = |seconds: std::ops::Range<i64>, ahead: i64| {
@@ -114,7 +115,7 @@ fn a_clock_can_be_set_while_the_daemon_is_down() {
         let daemon = DaemonProcess::start(&config);
         wait_for(&daemon, "", "all windows", |matrix| total(matrix) == 30 && columns(matrix) <= 12);
         assert_recorded_once(&daemon, 30);
-    }
+    });
 }
 
 #[test]

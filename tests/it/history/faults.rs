@@ -14,7 +14,7 @@ use rusqlite::Connection;
 use serde_json::Value;
 
 use super::{Node, add_seconds, config, count, matrix, row, start, wait_for, wait_for_columns};
-use crate::running::DaemonProcess;
+use crate::{running::DaemonProcess, support::with_own_mounts};
 
 /// Kills the daemon again and again while it records and answers. After each kill, the node forgets what the last answer
 /// had from the history.
@@ -128,15 +128,15 @@ fn a_second_daemon_on_the_same_folder_serves_what_nodes_have() {
 struct SmallDisk(tempfile::TempDir);
 
 impl SmallDisk {
-    /// `None` if this user may not mount one.
-    fn mount() -> Option<Self> {
-        let folder = tempfile::tempdir().unwrap();
-        let mount = Command::new("mount").args(["-t", "tmpfs", "-o", "size=1m", "tmpfs"]).arg(folder.path()).output();
-        if mount.is_ok_and(|mount| mount.status.success()) {
-            return Some(Self(folder));
-        }
-        print_skipped();
-        None
+    fn with(test: impl FnOnce(&Self)) {
+        with_own_mounts(|| {
+            let disk = Self(tempfile::tempdir().unwrap());
+            let mut mount = Command::new("mount");
+            assert!(
+                mount.args(["-t", "tmpfs", "-o", "size=1m", "tmpfs"]).arg(disk.0.path()).status().unwrap().success()
+            );
+            test(&disk);
+        });
     }
 
     fn remount(&self, options: &str) {
@@ -162,69 +162,68 @@ fn wait_for_recording(daemon: &DaemonProcess, wanted: usize) {
 
 #[test]
 fn a_full_disk_stops_only_recording_until_there_is_space() {
-    let Some(disk) = SmallDisk::mount() else { return };
-    let (start, node) = (start(), Node::start("n1"));
-    let folder = disk.0.path();
-    add_seconds(&node, start, 1..6, |_| 1);
-    let daemon = DaemonProcess::start(&config(folder, &[&node], ""));
-    wait_for_columns(&daemon, 5);
-    let mut filler = fs::File::create(folder.join("filler")).unwrap();
-    while filler.write_all(&[0; 1024]).is_ok() {}
-    // Many rows need new pages.
-    for nth in 6..11 {
-        let rows: Vec<_> = (0..400).map(|row| count(&format!("a range with a long name, number {row}"), 1)).collect();
-        node.add(start + nth * 1000, &[&rows[..], &[count("a", 1)]].concat());
-    }
-    wait_for(&daemon, "", "an error in the log", |_| daemon.log().contains("nothing is recorded"));
-    let full = matrix(&daemon, "");
-    assert_eq!(row(&full, "a"), [1; 10]);
-    assert!(full["history"]["columns"].as_u64() < Some(10), "{}", full["history"]);
-    drop(filler);
-    fs::remove_file(folder.join("filler")).unwrap();
-    wait_for_recording(&daemon, 10);
-    assert_eq!(row(&matrix(&daemon, ""), "a"), [1; 10]);
-    assert!(!daemon.log().contains("damaged"), "{}", daemon.log());
+    SmallDisk::with(|disk| {
+        let (start, node) = (start(), Node::start("n1"));
+        let folder = disk.0.path();
+        add_seconds(&node, start, 1..6, |_| 1);
+        let daemon = DaemonProcess::start(&config(folder, &[&node], ""));
+        wait_for_columns(&daemon, 5);
+        let mut filler = fs::File::create(folder.join("filler")).unwrap();
+        while filler.write_all(&[0; 1024]).is_ok() {}
+        // Many rows need new pages.
+        for nth in 6..11 {
+            let rows: Vec<_> =
+                (0..400).map(|row| count(&format!("a range with a long name, number {row}"), 1)).collect();
+            node.add(start + nth * 1000, &[&rows[..], &[count("a", 1)]].concat());
+        }
+        wait_for(&daemon, "", "an error in the log", |_| daemon.log().contains("nothing is recorded"));
+        let full = matrix(&daemon, "");
+        assert_eq!(row(&full, "a"), [1; 10]);
+        assert!(full["history"]["columns"].as_u64() < Some(10), "{}", full["history"]);
+        drop(filler);
+        fs::remove_file(folder.join("filler")).unwrap();
+        wait_for_recording(&daemon, 10);
+        assert_eq!(row(&matrix(&daemon, ""), "a"), [1; 10]);
+        assert!(!daemon.log().contains("damaged"), "{}", daemon.log());
+    });
 }
 
 #[test]
 fn what_is_stored_can_be_read_after_a_start_on_a_full_disk() {
-    let Some(disk) = SmallDisk::mount() else { return };
-    let (start, node, folder) = (start(), Node::start("n1"), disk.0.path());
-    add_seconds(&node, start, 1..6, |_| 1);
-    let text = config(folder, &[&node], "");
-    let daemon = DaemonProcess::start(&text);
-    wait_for(&daemon, "series=read_bytes", "the last series", |matrix| matrix["history"]["columns"] == 5);
-    drop(daemon);
-    // After a clean end, there is only the main file.
-    checkpoint(folder);
-    node.forget_before(i64::MAX);
-    let mut filler = fs::File::create(folder.join("filler")).unwrap();
-    while filler.write_all(&[0; 1024]).is_ok() {}
-    while filler.write_all(&[0]).is_ok() {}
-    let daemon = DaemonProcess::start(&text);
-    assert_eq!(row(&matrix(&daemon, ""), "a"), [1; 5], "{}", daemon.log());
-    drop(filler);
-    fs::remove_file(folder.join("filler")).unwrap();
-    add_seconds(&node, start, 6..8, |_| 1);
-    wait_for_recording(&daemon, 7);
+    SmallDisk::with(|disk| {
+        let (start, node, folder) = (start(), Node::start("n1"), disk.0.path());
+        add_seconds(&node, start, 1..6, |_| 1);
+        let text = config(folder, &[&node], "");
+        let daemon = DaemonProcess::start(&text);
+        wait_for(&daemon, "series=read_bytes", "the last series", |matrix| matrix["history"]["columns"] == 5);
+        drop(daemon);
+        // After a clean end, there is only the main file.
+        checkpoint(folder);
+        node.forget_before(i64::MAX);
+        let mut filler = fs::File::create(folder.join("filler")).unwrap();
+        while filler.write_all(&[0; 1024]).is_ok() {}
+        while filler.write_all(&[0]).is_ok() {}
+        let daemon = DaemonProcess::start(&text);
+        assert_eq!(row(&matrix(&daemon, ""), "a"), [1; 5], "{}", daemon.log());
+        drop(filler);
+        fs::remove_file(folder.join("filler")).unwrap();
+        add_seconds(&node, start, 6..8, |_| 1);
+        wait_for_recording(&daemon, 7);
+    });
 }
 
 #[test]
 fn a_read_only_folder_stops_only_recording() {
-    let Some(disk) = SmallDisk::mount() else { return };
-    let (start, node) = (start(), Node::start("n1"));
-    add_seconds(&node, start, 1..6, |_| 1);
-    disk.remount("ro");
-    let daemon = DaemonProcess::start(&config(disk.0.path(), &[&node], ""));
-    assert_eq!(row(&matrix(&daemon, ""), "a"), [1; 5]);
-    assert!(daemon.log().contains("nothing is recorded"), "{}", daemon.log());
-    disk.remount("rw");
-    wait_for_recording(&daemon, 5);
-}
-
-#[expect(clippy::print_stderr, reason = "a skipped test must say so")]
-fn print_skipped() {
-    eprintln!("SKIPPED: this test needs the right to mount a file system");
+    SmallDisk::with(|disk| {
+        let (start, node) = (start(), Node::start("n1"));
+        add_seconds(&node, start, 1..6, |_| 1);
+        disk.remount("ro");
+        let daemon = DaemonProcess::start(&config(disk.0.path(), &[&node], ""));
+        assert_eq!(row(&matrix(&daemon, ""), "a"), [1; 5]);
+        assert!(daemon.log().contains("nothing is recorded"), "{}", daemon.log());
+        disk.remount("rw");
+        wait_for_recording(&daemon, 5);
+    });
 }
 
 #[test]

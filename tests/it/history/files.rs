@@ -1,12 +1,12 @@
 //! The file of the history: deleted, foreign, too small for a day, and nodes that are written in another way.
 
-use std::{fs, thread, time::Duration};
+use std::fs;
 
 use keyviz_fanout::questions::CLUSTER_PATH;
 use rusqlite::Connection;
 
-use super::{Node, add_seconds, columns, config, matrix, row, start, wait_for, wait_for_columns};
-use crate::{running::DaemonProcess, stub::response};
+use super::{Node, add_seconds, columns, config, matrix, row, start, wait_for, wait_for_columns, wait_for_recorder};
+use crate::{running::DaemonProcess, stub::response, support::side_by_side};
 
 #[test]
 fn a_deleted_file_is_noticed_and_a_new_history_begins() {
@@ -61,7 +61,7 @@ fn nodes_have_more_than_a_small_history() {
 
 #[test]
 fn a_node_that_is_written_in_another_way_is_the_same_node() {
-    for tells_id in [true, false] {
+    side_by_side([true, false], |tells_id| {
         let (folder, start, node) = (tempfile::tempdir().unwrap(), start(), Node::start("n1"));
         add_seconds(&node, start, 1..11, |_| 1);
         let text = config(folder.path(), &[&node], "");
@@ -74,8 +74,8 @@ fn a_node_that_is_written_in_another_way_is_the_same_node() {
         daemon.wait_for_config("the new name", |config| config["peers"][0]["entry"].to_string().contains("localhost"));
         add_seconds(&node, start, 11..13, |_| 1);
         wait_for_columns(&daemon, 12);
-        thread::sleep(Duration::from_secs(2));
+        wait_for_recorder(&daemon);
         let after = matrix(&daemon, "");
         assert_eq!((row(&after, "a"), &after["history"]["events"]), (vec![1; 12], &serde_json::json!([])));
-    }
+    });
 }

@@ -8,6 +8,7 @@ use crate::{
     daemon::sample,
     running::{DaemonProcess, get},
     stub::{Action, Stub},
+    support::left_out,
 };
 
 fn nodes(answer: &Value) -> Vec<(String, bool)> {
@@ -101,7 +102,7 @@ fn a_metrics_token_gives_access_to_metrics_only_and_can_be_replaced() {
                 server.metrics_token_file = 'token'\nfanout.peers = ['127.0.0.1:1']\n";
     std::fs::write(&file, text).unwrap();
     let daemon = DaemonProcess::with_file(folder, &file);
-    let Some(beyond) = own_address() else { return };
+    let Some(beyond) = own_address() else { return left_out("this host has no address but loopback") };
     let at = std::net::SocketAddr::new(beyond, daemon.address.port());
     let status = |header: &str| get(at, "/metrics", header).unwrap().status;
     assert_eq!(status(""), 401);

@@ -12,7 +12,7 @@ use super::{
     setup::Setup,
     write_methods::{SOON, check_slow_write, write_slowly},
 };
-use crate::running::config_text;
+use crate::{running::config_text, support::left_out};
 
 /// A shell script: sets a limit of its user namespace, then runs the command in the other arguments.
 const SET: &str = r#"echo "$1" > "/proc/sys/user/$0" && shift && exec "$@""#;
@@ -27,7 +27,7 @@ fn start_with_limit(limit: &str, few: &str) -> Option<impl Fn() -> Setup> {
         command
     };
     if !command("true").output().is_ok_and(|output| output.status.success()) {
-        println!("skipped: this test lowers a limit, which needs user namespaces");
+        left_out("it lowers a limit, which needs user namespaces");
         return None;
     }
     Some(move || {

@@ -12,7 +12,10 @@ use super::{
     setup::Setup,
     write_methods::{SOON, update_volume, write_and_rename},
 };
-use crate::running::{get, keyviz};
+use crate::{
+    running::{get, keyviz},
+    support::left_out,
+};
 
 /// On loopback, metrics need no token. So the daemon listens on all addresses.
 const HEAD: &str =
@@ -23,8 +26,7 @@ const HEAD: &str =
 #[track_caller]
 fn check_token_edits(path: &str, prepare: fn(&Path), edit: fn(&Path, &str, u64)) {
     let Some(address) = own_address() else {
-        println!("skipped: this host has no address but loopback");
-        return;
+        return left_out("this host has no address but loopback");
     };
     let configured = |root: &Path, text: &str| -> PathBuf {
         prepare(root);

@@ -11,6 +11,7 @@ use std::{
 };
 
 use super::setup::Setup;
+use crate::support::left_out;
 
 /// How fast the daemon must find an edit. This is long, for busy machines. The tests also check that a watch found the
 /// edit, and not a poll.
@@ -96,14 +97,14 @@ fn a_slow_write_during_the_regular_poll_takes_effect_only_when_it_is_complete() 
 /// time: the daemon then sees a pause, and takes it for the end of the file. In this case, the test tries again.
 #[track_caller]
 pub(super) fn check_slow_write(trigger: &str, start: impl Fn() -> Setup, edit: fn(&mut Setup) -> bool) {
-    for _ in 0..4 {
+    for _ in 0..20 {
         let mut setup = start();
         if edit(&mut setup) {
             setup.assert_applied(trigger, SOON);
             return setup.end();
         }
     }
-    println!("skipped: this machine is too busy for a write in pieces");
+    left_out("this machine is too busy for a write in pieces");
 }
 
 /// Writes the file in this many pieces, with pauses. Without the last one or two pieces, the text is valid but another
@@ -149,8 +150,7 @@ fn sed() {
 #[test]
 fn vim() {
     if Command::new("vim").arg("--version").stdout(Stdio::null()).status().is_err() {
-        println!("skipped: vim is not installed");
-        return;
+        return left_out("vim is not installed");
     }
     check_edits(plain, |root, text, number| {
         // With "no", vim renames the old file and writes a new one. With "yes", it makes a copy and writes in place.

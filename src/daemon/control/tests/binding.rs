@@ -1,10 +1,12 @@
 use std::{
-    fs, io,
-    os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt},
+    env, fs, io,
+    os::unix::fs::{FileTypeExt, PermissionsExt},
     path::Path,
+    process, thread,
 };
 
 use async_std::{os::unix::net::UnixStream, task};
+use rustix::process::geteuid;
 
 use super::{Command, ControlSocket, TIMEOUT, ask, assert_answers, bind, create_stale_socket, serve, socket_path};
 
@@ -118,9 +120,24 @@ fn cancelling_serve_removes_the_file() {
     });
 }
 
-/// For root, this test ends early, because root has all permissions.
+/// Root has all permissions. So for root, this runs the current test again in a process without capabilities, and returns true.
+fn ran_without_capabilities() -> bool {
+    const AGAIN: &str = "KEYVIZ_TEST_HAS_NO_CAPABILITIES";
+    if !geteuid().is_root() || env::var_os(AGAIN).is_some() {
+        return false;
+    }
+    let mut again = process::Command::new("setpriv");
+    again.args(["--bounding-set=-all", "--inh-caps=-all"]).arg(env::current_exe().unwrap()).env(AGAIN, "1");
+    let output = again.args(["--exact", thread::current().name().unwrap()]).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}");
+    true
+}
+
 #[test]
 fn errors_name_missing_permissions() {
+    if ran_without_capabilities() {
+        return;
+    }
     task::block_on(async {
         let (folder, path) = socket_path();
         let _socket = bind(&path).await;
@@ -128,10 +145,6 @@ fn errors_name_missing_permissions() {
         fs::create_dir(&closed).unwrap();
         fs::set_permissions(&closed, fs::Permissions::from_mode(0o500)).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o000)).unwrap();
-        if fs::write(closed.join("probe"), "").is_ok() {
-            assert_eq!(fs::metadata(folder.path()).unwrap().uid(), 0, "only root can write there");
-            return;
-        }
         let refused = refusal(&closed.join("control.sock")).await;
         assert!(refused.contains("allow the daemon's user to write in"), "{refused}");
         let denied = ask(&path, Command::Status, TIMEOUT).await.unwrap_err().to_string();
