@@ -25,3 +25,5 @@ pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin> Stream for T {}
 
 pub(crate) type BoxStream = Box<dyn Stream>;
+
+pub use crate::earlier::http::*;

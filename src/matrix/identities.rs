@@ -167,19 +167,29 @@ impl From<Vec<u64>> for Identities {
 
 /// Builds [`Identities`] from the first cell to the last.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct IdentitiesBuilder {
+pub struct IdentitiesBuilder {
     runs: SmallVec<[Run; 1]>,
     len: usize,
 }
 
 impl IdentitiesBuilder {
     /// How many cells so far.
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.len
     }
 
+    /// Whether there are no cells yet.
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// Appends one cell.
+    pub fn push(&mut self, value: u64) {
+        self.push_run(value, 1);
+    }
+
     /// Appends `count` cells with the same value.
-    pub(crate) fn push_run(&mut self, value: u64, count: usize) {
+    pub fn push_run(&mut self, value: u64, count: usize) {
         if count == 0 {
             return;
         }
@@ -191,7 +201,7 @@ impl IdentitiesBuilder {
     }
 
     /// Returns the list.
-    pub(crate) fn finish(self) -> Identities {
+    pub fn finish(self) -> Identities {
         let Self { runs, len } = self;
         let form = if runs_are_smaller(runs.len(), len) { Form::Runs(runs) } else { Form::Cells(to_cells(&runs, len)) };
         Identities { form, len }

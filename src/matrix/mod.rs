@@ -29,7 +29,7 @@ pub use decode::{DecodeError, Decoder, decode};
 pub(crate) use encode::Frame;
 pub use encode::{Extras, encode};
 pub use identities::Identities;
-use identities::IdentitiesBuilder;
+pub use identities::IdentitiesBuilder;
 pub use query::{
     HotKeysQuery, InvalidHotKeysQuery, InvalidQuery, MATRIX_PATH, MAX_ROWS, MatrixQuery, NodeQuery, RowName,
     selected_nodes,

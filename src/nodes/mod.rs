@@ -20,7 +20,7 @@ mod limits;
 mod membership;
 mod node;
 mod own;
-mod roles;
+pub(crate) mod roles;
 mod routes;
 mod snapshot;
 

@@ -23,7 +23,7 @@ words! {
 
 /// What we know about an entry.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Facts {
+pub struct Facts {
     /// Its `node_id`, as it says itself.
     pub node_id: Option<String>,
     /// The id that Raft lists for it. It can show that two entries are the same node, but not that they are two nodes.
@@ -36,7 +36,7 @@ pub(super) struct Facts {
 
 /// An address at which this node answers: that of `local.url`, or `server.listen`.
 #[derive(Clone, Debug)]
-pub(super) struct Anchor {
+pub struct Anchor {
     /// The config key that it is from.
     pub key: &'static str,
     /// What it resolves to.
@@ -59,7 +59,7 @@ pub struct Assignment {
 
 /// Gives every entry its role. Entries with the same id are the same node. Without an id, the addresses decide.
 /// `interfaces` gives the addresses of this host; it is only called if they matter.
-pub(super) fn assign(
+pub fn assign(
     local_id: Option<&str>,
     anchors: &[Anchor],
     interfaces: impl FnOnce() -> Vec<IpAddr>,

@@ -7,6 +7,11 @@
 mod files;
 mod names;
 
+/// The example of `42c856e` to `2082c16`. That of `c54217f` runs in `embedded`.
+#[expect(dead_code, reason = "it only has to compile")]
+#[path = "../fixtures/released/2082c16/embedded.rs"]
+mod example;
+
 use std::{collections::BTreeMap, time::Duration};
 
 use keyviz_fanout::{
@@ -170,6 +175,41 @@ fn queries_and_options() {
         refusal_headers: vec![],
         metrics: ServeOptions::default().metrics,
     };
+}
+
+/// Names of `c54217f` whose items have moved or were renamed.
+#[test]
+#[expect(deprecated, reason = "the old names must still work")]
+fn the_names_of_the_first_version() {
+    use keyviz_fanout::{cli::view, http, matrix::IdentitiesBuilder, peers};
+
+    let mut builder = IdentitiesBuilder::default();
+    builder.push(7);
+    builder.push_run(7, 2);
+    assert_eq!(builder.finish(), Identities::constant(7, 3));
+
+    let mut config = Config::default();
+    config.fanout.peers = vec!["a:1".parse().unwrap()];
+    assert_eq!(peers::Membership::peers(&peers::FileMembership, &config)[0].name, "a:1");
+    assert_eq!(peers::Memory::default().identity, peers::Identity::Unasked);
+    let node = || peers::Facts { node_id: Some("n1".into()), ..peers::Facts::default() };
+    let anchors: [peers::Anchor; 0] = [];
+    assert_eq!(peers::assign(None, &anchors, Vec::new, &[node(), node()])[1].role, peers::Role::Duplicate);
+
+    let accepted: http::Count = http::Tally::default().accepted;
+    assert_eq!(accepted.get(), 0);
+    let _: http::NotRoots = http::Trust::with_roots(b"").unwrap_err();
+
+    let node = json!({ "node": "a:1", "ok": false, "role": "peer", "reason": "deadline", "error": "too slow" });
+    let fanout = json!({ "nodes": [node], "responded": 0, "expected": 1, "complete": false });
+    let answer = json!({ "column_unix_ms": [], "series": "writes", "fanout": fanout });
+    let answer: view::Answer = serde_json::from_value(answer).unwrap();
+    assert!(view::caveats(&answer).concat().contains("a:1"));
+    let fanout: view::Fanout = answer.fanout.unwrap();
+    let node: &view::Node = &fanout.nodes[0];
+    let _: &[view::Warning] = &node.warnings;
+    let _: view::status::NoStatus = serde_json::from_str::<view::status::Status>("").err().unwrap();
+    let _: view::NoVerdict = serde_json::from_str::<view::Verdict>("").err().unwrap();
 }
 
 /// While a cluster is being upgraded, a new command may get the answer of a released daemon, which lacks the new fields.

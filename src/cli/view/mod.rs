@@ -19,3 +19,4 @@ pub mod verdict;
 pub use answer::{Answer, InvalidAnswer, Leaders, Recorded, RecordedLeader, Row, warnings};
 
 pub use crate::daemon::{Report, Status};
+pub use crate::earlier::view::*;

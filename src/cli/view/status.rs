@@ -8,11 +8,13 @@ use jiff::Timestamp;
 use super::text::{self, ago, moment, plural, some_of, span, unlisted, wrap};
 use crate::{
     config::{FoundBy, Pending, Source},
-    daemon::{Counts, Mode, PeerView, Status, Traffic, Trigger, Watching},
+    daemon::{Counts, Mode, PeerView, Traffic, Trigger, Watching},
     nodes::{LastError, MemberSource, Position, Reach, Role},
     recorder::{NodeMetrics, Recording},
     text::escape,
 };
+
+pub use crate::{daemon::Status, earlier::status::*};
 
 /// How to print it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

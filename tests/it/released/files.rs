@@ -9,11 +9,11 @@ use super::FIXTURES;
 use crate::{
     incident,
     merge_support::{node, row},
-    running::{DaemonProcess, HEAD, get},
+    running::{DaemonProcess, HEAD, config_text, get},
     stub::Stub,
 };
 
-const VERSIONS: [&str; 3] = ["c54217f", "42c856e", "83463ee"];
+const VERSIONS: [&str; 4] = ["c54217f", "42c856e", "83463ee", "2082c16"];
 
 /// The sample file, and the one of the package.
 #[test]
@@ -52,14 +52,23 @@ fn the_daemon_starts_with_an_old_file_and_says_once_what_to_change() {
     }
 }
 
+/// A daemon with a copy of this version's history. No node answers, so everything is from the file.
+fn daemon_with_history(version: &str) -> DaemonProcess {
+    let folder = tempfile::tempdir().unwrap();
+    fs::copy(format!("{FIXTURES}/{version}/history.db"), folder.path().join("history.db")).unwrap();
+    let file = folder.path().join("config.toml");
+    fs::write(&file, config_text("fanout.peers = ['127.0.0.1:1']\nhistory = { dir = '.', keep = '10years' }")).unwrap();
+    DaemonProcess::with_file(folder, &file)
+}
+
+fn fixture(name: &str) -> Value {
+    serde_json::from_str(&fs::read_to_string(format!("{FIXTURES}/{name}")).unwrap()).unwrap()
+}
+
 /// The sums that the released version had in its file.
 #[test]
 fn a_released_history_is_opened_as_a_whole() {
-    let folder = tempfile::tempdir().unwrap();
-    fs::copy(format!("{FIXTURES}/42c856e/history.db"), folder.path().join("history.db")).unwrap();
-    let history = format!("history.dir = '{}'\nhistory.keep = '10years'\n", folder.path().display());
-    // No node answers, so everything is from the file.
-    let daemon = DaemonProcess::start(&format!("fanout.peers = ['127.0.0.1:1']\n{history}"));
+    let daemon = daemon_with_history("42c856e");
     for (query, sum) in [
         ("series=writes", 2_625_200),
         ("series=reads", 13_418_400),
@@ -76,16 +85,50 @@ fn a_released_history_is_opened_as_a_whole() {
     }
 }
 
+/// `answers.json` has what that version answered. Old columns become wider with age, so rows are compared by their sums.
+#[test]
+fn a_released_history_keeps_its_keys_commands_notes_and_events() {
+    let (daemon, released) = (daemon_with_history("2082c16"), fixture("2082c16/answers.json"));
+    let get = |target: &str| daemon.get(&format!("/admin/api/v1/keyviz/{target}")).json();
+    let sums = |matrix: &Value| -> Value {
+        let sum = |row: &Value| row["values"].as_array().unwrap().iter().filter_map(Value::as_u64).sum::<u64>();
+        matrix["rows"].as_array().unwrap().iter().map(|row| (row["bucket_id"].as_str().unwrap(), sum(row))).collect()
+    };
+    for (query, rows) in released["sums"].as_object().unwrap() {
+        assert_eq!(&sums(&get(&format!("matrix?{query}&from_unix_ms=1"))), rows, "{query}");
+    }
+    let history = &get("matrix?from_unix_ms=1")["history"];
+    assert_eq!((&history["leaders"], &history["events"]), (&released["leaders"], &released["events"]));
+    assert_eq!(get("notes?from_unix_ms=1")["notes"], released["notes"]);
+    let requests = |answer: &Value, nth: usize| {
+        let rates = answer["commands"][nth]["rate"].as_array().unwrap().iter().filter_map(Value::as_f64);
+        rates.sum::<f64>() * answer["step_ms"].as_f64().unwrap()
+    };
+    let commands = get("commands?from_unix_ms=1");
+    for (nth, command) in released["commands"]["commands"].as_array().unwrap().iter().enumerate() {
+        assert_eq!(commands["commands"][nth]["command"], command["command"]);
+        // Rates are rounded.
+        assert!((requests(&commands, nth) / requests(&released["commands"], nth) - 1.0).abs() < 0.01, "{commands}");
+    }
+}
+
 #[test]
 fn a_released_incident_is_shown() {
-    let file = format!("{FIXTURES}/42c856e/incident.json");
-    let saved: Value = serde_json::from_str(&fs::read_to_string(&file).unwrap()).unwrap();
-    let (_open, address) = incident::open(Path::new(&file));
-    for matrix in saved["matrices"].as_array().unwrap() {
-        let target = format!("/admin/api/v1/keyviz/matrix?series={}", matrix["series"].as_str().unwrap());
-        let shown = get(address, &target, "").unwrap().json();
-        for field in ["column_unix_ms", "column_nodes", "step_ms", "rows", "fanout", "generated_at"] {
-            assert!(shown[field] == matrix[field], "{field} of {}", matrix["series"]);
+    for version in ["42c856e", "2082c16"] {
+        let saved = fixture(&format!("{version}/incident.json"));
+        let (_open, address) = incident::open(Path::new(&format!("{FIXTURES}/{version}/incident.json")));
+        let shown = |target: &str| get(address, &format!("/admin/api/v1/keyviz/{target}"), "").unwrap().json();
+        for matrix in saved["matrices"].as_array().unwrap() {
+            let shown = shown(&format!("matrix?series={}", matrix["series"].as_str().unwrap()));
+            for field in ["column_unix_ms", "column_nodes", "step_ms", "rows", "fanout", "generated_at"] {
+                assert!(shown[field] == matrix[field], "{version}: {field} of {}", matrix["series"]);
+            }
+        }
+        if version == "2082c16" {
+            for part in ["findings", "commands", "notes"] {
+                assert_eq!(shown(part)[part], saved[part][part], "{part}");
+            }
+            assert_eq!(shown("matrix?by=key")["rows"], saved["keys"]["rows"]);
         }
     }
 }

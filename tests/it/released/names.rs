@@ -13,18 +13,20 @@ use crate::{
 };
 
 /// Each command of the released versions, with its options.
-const COMMANDS: [(&str, &str); 13] = [
+const COMMANDS: [(&str, &str); 15] = [
     ("run", ""),
     ("check", "json print"),
     ("demo", "nodes listen seed"),
     ("login", "url"),
-    ("query", "url session timeout series node rows from to format"),
-    ("keys", "url session timeout"),
+    ("query", "url session timeout series node rows from to compare format"),
+    ("keys", "url session timeout from to"),
     ("findings", "url session timeout from to json"),
     ("top", "url session timeout series"),
-    ("export", "url session timeout from to"),
+    ("note", "url session timeout at delete"),
+    ("report", "url session timeout at output"),
+    ("export", "url session timeout from to format"),
     ("open", "listen"),
-    ("peers", "session"),
+    ("peers", "url session"),
     ("reload", "socket json"),
     ("status", "socket json"),
 ];
@@ -46,7 +48,7 @@ fn every_released_command_has_its_options() {
 #[test]
 fn every_released_route_and_field_is_in_the_description_of_the_api() {
     let description: Value = serde_json::from_str(&fs::read_to_string("src/api/openapi.json").unwrap()).unwrap();
-    let released = fs::read_to_string(format!("{FIXTURES}/83463ee/api.txt")).unwrap();
+    let released = fs::read_to_string(format!("{FIXTURES}/2082c16/api.txt")).unwrap();
     let missing: Vec<_> = released.lines().filter(|name| description.pointer(name).is_none()).collect();
     assert_eq!(missing, [""; 0]);
 }
