@@ -1,26 +1,30 @@
-# All commands for developers. CI uses the same ones. You need cargo from rustup and a C compiler; for the tests, also Node.js
-# and Python 3.
+# All commands for developers. CI uses the same ones. Each says in its first seconds if a program is missing.
 # `make help` lists the targets.
 
 CARGO ?= cargo
 NPM ?= npm
 # Seconds for each fuzz target.
 T ?= 60
-# Most tests wait for something. With two for each core, they take 40% less time than with one.
-TEST_THREADS ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 
 # If these tools are not installed in the right version, `make` installs them in $(TOOLS).
 TOOLS := target/tools
 DENY_VERSION := 0.20
+SEMVER_VERSION := 0.51
 DEB_VERSION := 3.8
 FUZZ_VERSION := 0.13
 # The program $(1), if it is installed in version $(2).
 installed = $(shell for program in $(1) $(TOOLS)/bin/$(1); do \
 	$$program --version 2>/dev/null | grep -Eq '^($(1) )?$(2)\.' && echo $$program && break; done)
 INSTALLED_DENY := $(call installed,cargo-deny,$(DENY_VERSION))
+INSTALLED_SEMVER := $(call installed,cargo-semver-checks,$(SEMVER_VERSION))
 INSTALLED_DEB := $(call installed,cargo-deb,$(DEB_VERSION))
 DENY := $(or $(INSTALLED_DENY),$(TOOLS)/bin/cargo-deny)
+SEMVER := $(or $(INSTALLED_SEMVER),$(TOOLS)/bin/cargo-semver-checks)
 DEB := $(or $(INSTALLED_DEB),$(TOOLS)/bin/cargo-deb)
+# A build without optimizations and debug information is the quickest, and fast enough for a program that runs once.
+INSTALL := CARGO_PROFILE_DEV_DEBUG=0 $(CARGO) install --locked --debug --root $(TOOLS)
+# ruff and mypy.
+LINTERS := $(TOOLS)/python
 
 # The built page is committed, so that only those who change it need Node.js. `dist.sha256` has the checksums of its sources
 # and of what was built from them.
@@ -32,14 +36,13 @@ PAGE_PACKAGES := web/node_modules/.package-lock.json
 BROWSER_PACKAGES := web/e2e/node_modules/.package-lock.json
 # Marks that the page was checked. The checks build the page again, so `make` runs them only after a change.
 PAGE_CHECKED := web/node_modules/.checked
-NODE_NEEDED := this needs Node.js 20.19 or later with npm
 
 .DEFAULT_GOAL := help
 
 .PHONY: help
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r target what; do \
-		printf '%-12s %s\n' "$$target" "$$what"; done
+		printf '%-15s %s\n' "$$target" "$$what"; done
 
 .PHONY: demo
 demo: page ## run a simulated cluster on http://127.0.0.1:8090/
@@ -59,42 +62,68 @@ $(PAGE_CHECKED): $(PAGE_FILES) $(PAGE_PACKAGES) $(BROWSER_PACKAGES)
 	@touch $@
 
 $(PAGE_PACKAGES) $(BROWSER_PACKAGES): %/node_modules/.package-lock.json: %/package.json %/package-lock.json
-	@command -v $(NPM) >/dev/null || { echo '$(NODE_NEEDED)' >&2; exit 1; }
+	@tests/need node npm
 	$(NPM) --prefix $* ci
 	@touch $@
 
 .PHONY: test
-test: ## run all checks and tests, except test-deb, test-alerts, bench, chaos and fuzz
+test: ## run the tests of the program, the page and the alerts, side by side
+	@CARGO='$(CARGO)' NPM='$(NPM)' MAKE='$(MAKE)' tests/run
+
+# The quick ones come first.
+.PHONY: check
+check: ## check format, imports, lints, types, documents, licences, compatibility and the OpenAPI document
+	@tests/need cargo cc git node npm python3 venv shellcheck
 	$(CARGO) fmt --check
-	$(MAKE) lint
-	RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked
-	$(MAKE) test-page
+	$(MAKE) --no-print-directory layers lint-scripts compatibility lint doc openapi deny
+
+.PHONY: layers
+layers: ## check that each folder of src uses only those below it in ARCHITECTURE.md
+	python3 checks/layers.py
+
+.PHONY: lint-scripts
+lint-scripts: $(LINTERS)/installed ## run ruff, mypy and shellcheck
+	@tests/need git shellcheck
+	PATH="$(CURDIR)/$(LINTERS)/bin:$$PATH" python3 checks/scripts.py
+
+$(LINTERS)/installed: checks/requirements.txt
+	@tests/need python3 venv
+	python3 -m venv --clear $(LINTERS)
+	$(LINTERS)/bin/pip install --quiet --disable-pip-version-check --require-hashes --requirement $<
+	@touch $@
+
+.PHONY: compatibility
+compatibility: $(if $(INSTALLED_SEMVER),,semver-checks) ## check that the library has everything that was released
+	CARGO='$(CARGO)' SEMVER='$(SEMVER)' checks/compatibility
+
+.PHONY: semver-checks
+semver-checks:
+	$(INSTALL) --version '~$(SEMVER_VERSION)' cargo-semver-checks
+
+.PHONY: doc
+doc: ## write the library's documentation to target/doc; warnings are errors
 	RUSTDOCFLAGS='-D warnings' $(CARGO) doc --locked --no-deps
-	$(MAKE) openapi
-	python3 tests/alerts/check.py
-	$(MAKE) deny
 
 # This uses the program that was built for the tests. Another build would compile all dependencies again.
 .PHONY: openapi
 openapi: ## compare running daemons with the OpenAPI document
+	@tests/need python3 venv
 	$(CARGO) test --locked --test it --no-run
 	python3 tests/openapi/check.py "$${CARGO_TARGET_DIR:-target}/debug/keyviz-fanout"
 
 .PHONY: test-alerts
-test-alerts: ## test the alerts and the dashboard with a real Prometheus, if it is installed
+test-alerts: ## test the alerts and the dashboard with a real Prometheus
+	@tests/need python3 promtool prometheus
 	$(CARGO) test --locked --test it --no-run
 	python3 tests/alerts/check.py "$${CARGO_TARGET_DIR:-target}/debug/keyviz-fanout"
 
 .PHONY: test-page
-test-page: browser ## test the page, also in Chromium
-	$(NPM) --prefix web test
-	$(NPM) --prefix web/e2e test
+test-page: ## test only the page, also in Chromium
+	@CARGO='$(CARGO)' NPM='$(NPM)' MAKE='$(MAKE)' tests/run page browser
 
-# Prepares the tests in a browser.
-.PHONY: browser
-browser: page $(BROWSER_PACKAGES)
-	@web/e2e/need-chromium
-	$(CARGO) test --locked --test it --no-run
+# What the page's tests need from npm.
+.PHONY: packages
+packages: $(PAGE_PACKAGES) $(BROWSER_PACKAGES)
 
 .PHONY: bench
 bench: ## measure decoding, merging, encoding, whole requests and the history
@@ -103,13 +132,15 @@ bench: ## measure decoding, merging, encoding, whole requests and the history
 	$(CARGO) test --locked --no-default-features --test it recorders::a_hundred_hosts -- --ignored --nocapture
 
 .PHONY: bench-page
-bench-page: page $(BROWSER_PACKAGES) ## measure the page with 1,024 × 1,440 cells, and compare with the targets in docs/benchmarks.md
-	@web/e2e/need-chromium
+bench-page: page packages ## measure the page with 1,024 × 1,440 cells, and compare with the targets in docs/benchmarks.md
+	@tests/need chromium
 	$(CARGO) build --locked --release
 	KEYVIZ_FANOUT="$(abspath $(or $(CARGO_TARGET_DIR),target))/release/keyviz-fanout" $(NPM) --prefix web/e2e run bench
 
 .PHONY: pictures
-pictures: browser ## update the pictures of the README
+pictures: page packages ## update the pictures of the README
+	@tests/need chromium
+	$(CARGO) test --locked --test it --no-run
 	$(NPM) --prefix web/e2e run pictures
 
 .PHONY: chaos
@@ -136,11 +167,10 @@ deny: $(if $(INSTALLED_DENY),,$(DENY)) ## check the dependencies: licences, sour
 	@if $(DENY) fetch db; then $(DENY) check advisories; \
 	elif ls -d "$${CARGO_HOME:-$$HOME/.cargo}"/advisory-dbs/*/crates >/dev/null 2>&1; then \
 		$(DENY) --offline check advisories; \
-	else echo 'deny: known vulnerabilities were NOT checked, because the database could not be downloaded'; fi
+	else echo 'NOT CHECKED: known vulnerabilities, because their database could not be downloaded'; fi
 
-# A debug build is faster to build, and fast enough for a program that runs once.
 $(TOOLS)/bin/cargo-deny:
-	$(CARGO) install --locked --debug --version '~$(DENY_VERSION)' --root $(TOOLS) cargo-deny
+	$(INSTALL) --version '~$(DENY_VERSION)' cargo-deny
 
 .PHONY: deb
 deb: page $(if $(INSTALLED_DEB),,$(DEB)) ## build the Debian package in target/debian
@@ -151,7 +181,7 @@ test-deb: deb ## test the Debian package; needs root and Debian, see packaging/t
 	CARGO='$(CARGO)' CARGO_DEB='$(DEB)' packaging/tests/run
 
 $(TOOLS)/bin/cargo-deb:
-	$(CARGO) install --locked --debug --version '~$(DEB_VERSION)' --root $(TOOLS) cargo-deb
+	$(INSTALL) --version '~$(DEB_VERSION)' cargo-deb
 
 .PHONY: image
 image: page ## write the root folder of the container image to target/image

@@ -5,8 +5,7 @@ Usage: check.py [PROGRAM]
 
 Without PROGRAM, only the rules are tested, which takes some seconds. PROGRAM is the binary keyviz-fanout: a real
 Prometheus then watches its demo until an alert fires, and answers all queries of the dashboard. This takes some
-minutes. If promtool or prometheus is not installed, the test says so and is left out. All files are written to
-target/alerts.
+minutes. All files are written to target/alerts.
 """
 
 import contextlib
@@ -55,8 +54,7 @@ def main(program=None):
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("alerts: FAILED: stopped by a signal"))
     for tool in ["promtool", "prometheus"] if program else ["promtool"]:
         if not shutil.which(tool):
-            print(f"alerts: NOT TESTED, because {tool} is not installed (on Debian: apt install prometheus)")
-            return
+            sys.exit(f"alerts: FAILED: {tool} is not installed (on Debian: sudo apt install prometheus)")
     subprocess.run(["promtool", "check", "rules", RULES], check=True)
     subprocess.run(["promtool", "test", "rules", HERE / "rules.test.yml"], check=True)
     if program:

@@ -10,7 +10,6 @@ answers match the document.
 
 import contextlib
 import hashlib
-import importlib.util
 import os
 import pathlib
 import re
@@ -76,22 +75,11 @@ def prepare():
     stamp, wanted = WORK / "venv" / "requirements.sha256", hashlib.sha256(requirements.read_bytes()).hexdigest()
     if stamp.exists() and stamp.read_text() == wanted:
         return
-    ensure_venv()
     shutil.rmtree(WORK / "venv", ignore_errors=True)
     subprocess.run([sys.executable, "-m", "venv", WORK / "venv"], check=True)
     pip = [PYTHON, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--require-hashes"]
     subprocess.run([*pip, "--requirement", requirements], check=True)
     stamp.write_text(wanted)
-
-
-def ensure_venv():
-    """Installs the package python3-venv if it is missing: on Debian, it is not part of python3."""
-    if importlib.util.find_spec("venv") and importlib.util.find_spec("ensurepip"):
-        return
-    if os.geteuid() != 0 or not shutil.which("apt-get"):
-        sys.exit("openapi: python3 has no venv; install it (on Debian: apt-get install python3-venv) and try again")
-    subprocess.run(["apt-get", "update"], check=True)
-    subprocess.run(["apt-get", "install", "--yes", "--no-install-recommends", "python3-venv"], check=True)
 
 
 @contextlib.contextmanager
