@@ -3,6 +3,7 @@
 mod access;
 mod configuration;
 pub(crate) mod control;
+mod hints;
 mod matrices;
 mod reload;
 mod service;
@@ -11,6 +12,7 @@ mod status;
 pub(crate) use access::{Access, Denied};
 pub use configuration::Candidate;
 pub(crate) use configuration::{Active, CERTIFICATE, Counts, Mode, Trigger, Verdict, Watching};
+pub(crate) use hints::Hint;
 pub use reload::Report;
 pub(crate) use reload::{Handle, Reloader, Step, Taken};
 pub use service::{Applied, Builder, Service};

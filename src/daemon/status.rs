@@ -15,6 +15,7 @@ use serde_json::Value;
 
 use super::{
     configuration::{Active, Attempt, Counts, Watching},
+    hints::Hint,
     service::Service,
 };
 use crate::{
@@ -51,6 +52,9 @@ pub struct Status {
     /// `None` without a history: then nobody watches the traffic.
     #[serde(default)]
     pub(crate) traffic: Option<Traffic>,
+    /// What could be better. Earlier daemons don't tell.
+    #[serde(default)]
+    pub(crate) hints: Vec<Hint>,
     #[serde(flatten)]
     pub(crate) running: Introspection,
 }
@@ -166,6 +170,7 @@ impl Status {
             local,
             unlisted: snapshot.unlisted(),
             traffic: found.map(|found| Traffic::from(&found.unusual)),
+            hints: Vec::new(),
             running,
         }
     }

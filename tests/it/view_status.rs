@@ -313,3 +313,16 @@ proptest! {
         prop_assert!(printed.ends_with(&message), "{shown}");
     }
 }
+
+#[test]
+fn hints_come_last_need_no_attention_and_have_their_command_in_one_line() {
+    let command = "sudo keyviz-fanout init --write --listen 0.0.0.0:8090 --tls-cert node.crt --tls-key node.key";
+    let mut answer = healthy();
+    answer["hints"] = json!([{"text": "The latency of n2 is not known.", "command": command}]);
+    let text = shown(&answer, 60);
+    assert!(text.starts_with("all well"), "{text}");
+    assert!(
+        text.ends_with(&format!("\nhint        The latency of n2 is not known.\n            $ {command}\n")),
+        "{text}"
+    );
+}

@@ -1,4 +1,4 @@
-//! What `keyviz-fanout status` prints: first what is wrong, then what runs, then every node.
+//! What `keyviz-fanout status` prints: first what is wrong, then what runs, then every node, and last the hints.
 
 use std::{io, iter};
 
@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use super::text::{self, ago, moment, plural, some_of, span, unlisted, wrap};
 use crate::{
     config::{FoundBy, Pending, Source},
-    daemon::{Counts, Mode, PeerView, Traffic, Trigger, Watching},
+    daemon::{Counts, Hint, Mode, PeerView, Traffic, Trigger, Watching},
     nodes::{LastError, MemberSource, Position, Reach, Role},
     recorder::{NodeMetrics, Recording},
     text::escape,
@@ -34,14 +34,22 @@ const INDENT: usize = 4;
 pub fn render(status: &Status, Options { width, now }: Options, out: &mut impl io::Write) -> io::Result<()> {
     let width = usize::from(width);
     let mut lines = vec![escape(&summary(status)).into_owned(), String::new()];
-    for (label, value) in fields(status, now) {
-        let labels = iter::once(label).chain(iter::repeat(""));
-        let value = wrap(&escape(&value), width.saturating_sub(LABEL));
-        lines.extend(labels.zip(value).map(|(label, line)| format!("{label:LABEL$}{line}")));
-    }
+    lines.extend(fields(status, now).iter().flat_map(|(label, value)| labelled(label, value, width)));
     lines.push(String::new());
     lines.extend(nodes(status, width, now));
+    for Hint { text, command } in &status.hints {
+        lines.push(String::new());
+        lines.extend(labelled("hint", text, width));
+        lines.extend(command.iter().map(|command| format!("{:LABEL$}$ {}", "", escape(command))));
+    }
     lines.iter().try_for_each(|line| writeln!(out, "{line}"))
+}
+
+/// `value`, wrapped to the right of its label.
+fn labelled(label: &str, value: &str, width: usize) -> Vec<String> {
+    let labels = iter::once(label).chain(iter::repeat(""));
+    let value = wrap(&escape(value), width.saturating_sub(LABEL));
+    labels.zip(value).map(|(label, line)| format!("{label:LABEL$}{line}")).collect()
 }
 
 /// Says in one line whether all is well. The exit code is only about the daemon and its nodes, and not about the traffic, because
