@@ -17,7 +17,7 @@ export async function expectAccessible(page: Page, state: string): Promise<void>
 
 async function findings(page: Page): Promise<string[]> {
   // Not as a script element: the page's content security policy forbids scripts from elsewhere.
-  await page.evaluate(SOURCE);
+  if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(SOURCE);
   const { violations } = await page.evaluate(() => {
     const axe = Reflect.get(window, "axe") as { run(): Promise<AxeResults> };
     return axe.run();

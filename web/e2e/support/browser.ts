@@ -6,6 +6,18 @@ import { expect } from "vitest";
 
 const PLACES = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
 
+/** Each test has a window of its own. With these, Chromium 156 needs twice the processor time to open one. */
+const WINDOW_FEATURES = [
+  "InitialWebUI,PreloadTopChromeWebUI,SpareRendererForSitePerProcess,WebUIReloadButton",
+  "WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,WebUIOmniboxPopup",
+];
+
+/** Chromium takes only the last list, so ours repeats what matters in Playwright's: these hold input back, or use the network. */
+const DISTURBING_FEATURES = [
+  "AimEnabled,DestroyProfileOnBrowserClose,HttpsUpgrades,MediaRouter,NetworkTimeServiceQuerying",
+  "OptimizationHints,PaintHolding,PreconnectToSearch",
+];
+
 /** No sandbox, because tests may run as root. No traffic in the background. */
 const FLAGS = [
   "--no-sandbox",
@@ -16,6 +28,7 @@ const FLAGS = [
   "--disable-component-update",
   "--disable-sync",
   "--force-color-profile=srgb",
+  `--disable-features=${[...WINDOW_FEATURES, ...DISTURBING_FEATURES].join(",")}`,
 ];
 
 export function launch(): Promise<Browser> {
