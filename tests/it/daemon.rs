@@ -126,7 +126,7 @@ impl Answer {
 
     /// The list `fanout.nodes` of the answer.
     pub(crate) fn nodes(&self) -> Vec<Value> {
-        self.json()["fanout"]["nodes"].as_array().cloned().unwrap_or_default()
+        fanout_block(&self.body)["nodes"].as_array().cloned().unwrap_or_default()
     }
 
     /// The entry of one node in `fanout.nodes`. The node must be listed exactly once.
@@ -152,7 +152,7 @@ impl Answer {
 
     /// Checks how many nodes responded and how many were expected, in the body and in the header.
     pub(crate) fn assert_responded(&self, responded: usize, expected: usize) {
-        let fanout = &self.json()["fanout"];
+        let fanout = fanout_block(&self.body);
         assert_eq!(fanout["responded"], responded, "{fanout}");
         assert_eq!(fanout["expected"], expected, "{fanout}");
         assert_eq!(fanout["complete"], responded == expected, "{fanout}");
@@ -190,4 +190,15 @@ pub(crate) fn sample(number: u8) -> Matrix {
         (1..=4).map(|minute| 1_700_000_000_000 + minute * 60_000 + i64::from(number) * 7_000).collect();
     let own = format!("route:{}", 100 + n);
     node(&columns, [row("route:1", &[n, 2 * n, 0, 4 * n]), row(&own, &[10 + n, 0, n, 7])])
+}
+
+/// The field `fanout` of an answer. To skip the cells of a large one is many times as fast as to read them.
+pub(crate) fn fanout_block(body: &[u8]) -> Value {
+    #[derive(serde::Deserialize)]
+    struct Answer {
+        #[serde(default)]
+        fanout: Value,
+    }
+    let answer: Result<Answer, _> = serde_json::from_slice(body);
+    answer.unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(body))).fanout
 }

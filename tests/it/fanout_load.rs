@@ -14,10 +14,9 @@ use keyviz_fanout::{
     matrix::{self, Matrix},
     questions::MATRIX_PATH,
 };
-use serde_json::Value;
 
 use crate::{
-    daemon::{Answer, Daemon, config as file, get, sample},
+    daemon::{Answer, Daemon, config as file, fanout_block, get, sample},
     merge_support::{node, row},
     network::{A, B, C, D, Network, NodeAnswer},
     running::DaemonProcess,
@@ -70,18 +69,19 @@ fn many_different_requests_at_once_are_all_answered() {
 
 #[test]
 fn requests_that_wait_too_long_are_overload_and_open_no_breaker() {
-    let network = slow_nodes(Duration::from_millis(1500));
-    let limits = "fanout.timeout = \"4s\"\nfanout.breaker_failures = 1\n";
+    // A node is blamed if it had half of the time. It needs much less than that, also on a busy machine.
+    let network = slow_nodes(Duration::from_millis(2500));
+    let limits = "fanout.timeout = \"12s\"\nfanout.breaker_failures = 1\n";
     let daemon = Daemon::with_client(network.clone(), &file(None, &ALL, limits));
     let mut overloaded = 0;
-    for answer in ask_at_once(&daemon, 300) {
+    for answer in ask_at_once(&daemon, 700) {
         for node in answer.nodes().iter().filter(|node| node["ok"] == false) {
             assert_eq!(node["reason"], "overload", "{node}");
             overloaded += 1;
         }
         assert!(answer.status == 200 || answer.code() == "no_node_answered", "{}", answer.text());
     }
-    assert!(overloaded > 0, "300 requests are too many to run at the same time");
+    assert!(overloaded > 0, "700 requests are too many to run at the same time");
     wait_until_idle(&daemon);
     daemon.matrix("").assert_responded(4, 4);
     let config = daemon.ask("/admin/api/v1/keyviz/config").json();
@@ -194,8 +194,8 @@ fn the_process_stays_within_its_memory_budget() {
     ));
     let asked: Vec<_> = (1..=CALLERS).map(|rows| request(daemon.address, rows)).collect();
     for client in asked {
-        let answer: Value = serde_json::from_slice(&read(client)).unwrap();
-        assert_eq!(answer["fanout"]["complete"], true, "{}", answer["fanout"]);
+        let fanout = fanout_block(&read(client));
+        assert_eq!(fanout["complete"], true, "{fanout}");
     }
     let status = std::fs::read_to_string(format!("/proc/{}/status", daemon.child.id())).unwrap();
     let most = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
