@@ -58,6 +58,18 @@ pub(crate) fn plural(count: u64, noun: &str) -> String {
     format!("{} {noun}{}", thousands(&count), if count == 1 { "" } else { "s" })
 }
 
+/// Names of nodes in a sentence: `n1`, `n1 and n2`, or `n1, n2, n3, n4 and 96 more`.
+pub(crate) fn listed(names: &[impl AsRef<str>]) -> String {
+    /// So many still fit into a line of a terminal, with the sentence around them.
+    const MOST: usize = 5;
+    let names: Vec<_> = names.iter().map(|name| escape(name.as_ref())).collect();
+    match &names[..] {
+        [] | [_] => names.concat(),
+        _ if names.len() > MOST => format!("{} and {} more", names[..MOST - 1].join(", "), names.len() - (MOST - 1)),
+        [others @ .., last] => format!("{} and {last}", others.join(", ")),
+    }
+}
+
 /// A Unix time as `YYYY-MM-DD` UTC.
 pub(crate) fn date(unix_ms: i64) -> String {
     Timestamp::from_millisecond(unix_ms)
@@ -67,6 +79,12 @@ pub(crate) fn date(unix_ms: i64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_long_list_of_names_is_cut() {
+        let first = |count: usize| listed(&["a", "b", "c", "d", "e", "f"][..count]);
+        assert_eq!([1, 2, 5, 6].map(first), ["a", "a and b", "a, b, c, d and e", "a, b, c, d and 2 more"]);
+    }
 
     #[test]
     fn thousands_are_grouped_from_the_right() {

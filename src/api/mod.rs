@@ -30,7 +30,7 @@ use crate::{
     daemon::{Access, Active},
     nodes::{ASKED_FOR_HEADER, AskedFor, Credentials, GUARD_HEADER, Guard},
     query::{CELL_PATH, COMMANDS_PATH, FINDINGS_PATH},
-    questions::{CLUSTER_PATH, HOT_KEYS_PATH, MATRIX_PATH, selected_nodes},
+    questions::{CLUSTER_PATH, COUNTERS_PATH, HOT_KEYS_PATH, MATRIX_PATH, selected_nodes},
     replication::HISTORY_PATH,
     replication::NOTES_PATH,
     report::REPORT_PATH,
@@ -53,7 +53,7 @@ pub(crate) const LOGIN_PATH: &str = "/admin/api/v1/auth/login";
 const LOGOUT_PATH: &str = "/admin/api/v1/auth/logout";
 
 /// Every route that a node gets if it mounts this app. `/` and [`SIGN_IN_ROUTES`] belong to the node.
-const ROUTES: [&str; 19] = [
+const ROUTES: [&str; 20] = [
     MATRIX_PATH,
     CELL_PATH,
     COMPARE_PATH,
@@ -62,6 +62,7 @@ const ROUTES: [&str; 19] = [
     FINDINGS_PATH,
     REPORT_PATH,
     COMMANDS_PATH,
+    COUNTERS_PATH,
     NOTES_PATH,
     HISTORY_PATH,
     CLUSTER_PATH,
@@ -127,6 +128,7 @@ pub fn app(service: Arc<Service>) -> Server<Arc<Service>> {
     app.at(FINDINGS_PATH).get(|request| answer_caller(request, questions::findings));
     app.at(REPORT_PATH).get(|request| answer_caller(request, report::report));
     app.at(COMMANDS_PATH).get(|request| answer_caller(request, questions::commands));
+    app.at(COUNTERS_PATH).get(|request| answer_caller(request, questions::counters));
     app.at(NOTES_PATH)
         .get(|request| answer_caller(request, notes::list))
         .post(|request| answer(request, notes::add))

@@ -15,6 +15,7 @@ use crate::{
     compare::{ComparisonQuery, comparison},
     daemon::{Access, Denied},
     history::History,
+    node_metrics::Counters,
     nodes::{Answers, AskedFor, Caller, Context, Failure, Question, Snapshot},
     query::{
         CellQuery, FindingsAnswer, FindingsQuery, NoCell, cluster_cell, cluster_findings, commands_answer,
@@ -172,6 +173,14 @@ pub(super) async fn commands(access: Access, query: String) -> Result<Response, 
     let answer = commands_answer(&context, &history, &query).await;
     let answer = answer.map_err(|why| ApiError::not_reserved(&context.snapshot, &why))?;
     Ok(serialized(&answer.ok_or_else(missing)?))
+}
+
+/// `/admin/api/v1/keyviz/counters`: those of the node on this host, for daemons that can't reach its metrics.
+pub(super) async fn counters(access: Access, _: String) -> Result<Response, ApiError> {
+    let missing = || ApiError::not_found("this daemon does not read the metrics of its node; set node_metrics.url");
+    let metrics = access.own_metrics().await?.ok_or_else(missing)?;
+    let counters = metrics.and_then(|metrics| Counters::try_from(metrics).map_err(|error| error.to_string()));
+    Ok(serialized(&counters.map_err(|why| ApiError::new(503, ErrorCode::LocalUnavailable, why))?))
 }
 
 /// `/admin/api/v1/cluster`: the local node's answer, passed on. So other daemons can use this one in place of its node.

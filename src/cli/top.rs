@@ -111,7 +111,8 @@ fn look(client: &Client, series: Series) -> Result<(Look, Extras)> {
     let commands = client.get(COMMANDS_PATH, &format!("from_unix_ms={from}")).map(|(_, body)| body).unwrap_or_default();
     let commands = serde_json::from_slice::<CommandsAnswer>(&commands).ok();
     let times = commands.iter().flat_map(CommandsAnswer::slowest).map(|(name, ms)| (name.to_owned(), ms)).collect();
-    Ok((Look { findings, leaders: leaders(client, &matrix), matrix }, Extras { times, returning, restarts }))
+    let times_of = commands.as_ref().and_then(CommandsAnswer::only_of);
+    Ok((Look { findings, leaders: leaders(client, &matrix), matrix }, Extras { times, times_of, returning, restarts }))
 }
 
 fn next(series: Series) -> Series {

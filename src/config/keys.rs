@@ -195,7 +195,7 @@ keys! {
          member's Raft address. If not set: scheme and port are those of `local.url`.";
     "node_metrics.url" in additions.node_metrics_url: METRICS_URL, Live,
         "Metrics of the nodes (`--metricsAddress`), such as `\"http://{host}:9090/metrics\"`. `{host}` is the host of each \
-         node. Without it, only the node on this host is asked. They tell how long each command takes and how often it fails, \
+         node. Without it, this is the node on this host, and the other daemons pass on those of theirs. They tell how long each command takes and how often it fails, \
          what clients read, and the Raft addresses for advice. Empty: they are not read.";
     "node_metrics.token_file" in additions.node_metrics_token_file: FILE, Live,
         "File with the bearer token for the metrics of the nodes (`--metricsToken`). Nodes need one if other hosts can read \

@@ -10,6 +10,7 @@ use surf::http::{Method, Response};
 use super::{configuration::Active, matrices::MatrixAnswer, service::Service, status::Introspection};
 use crate::{
     config::AuthMode,
+    elastickv::Metrics,
     history::History,
     nodes::{AskedFor, Caller, Context, Credentials, Guard, Node, Snapshot},
     query::FindingsAnswer,
@@ -179,6 +180,18 @@ impl Access {
     pub(crate) async fn latest_findings(&self) -> Result<Option<Arc<FindingsAnswer>>, Denied> {
         self.history_with_keys().await?;
         Ok(self.service.recorder.recent_findings())
+    }
+
+    /// The metrics of the node on this host, or why there are none. `None` if they are not configured. The node itself may want a
+    /// token for them, so the caller needs a valid session in every `auth.mode`.
+    pub(crate) async fn own_metrics(&self) -> Result<Option<Result<Metrics, String>>, Denied> {
+        let can_check = self.active.candidate.materials.sessions.is_some();
+        match self.role() {
+            Some(_) => {}
+            None if self.mode() == AuthMode::Forward && !can_check => self.ask_nodes(Role::ReadOnly).await?,
+            None => return Err(Denied::NO_SESSION),
+        }
+        Ok(self.service.recorder.sources.own_metrics(&self.active.own()).await)
     }
 
     /// The history, if there is one. If this daemon can't check the caller's session, a node must accept it.

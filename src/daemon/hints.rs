@@ -1,6 +1,23 @@
 //! What this installation can't see, and the one step that helps. A hint is no fault, so it leaves the exit code of `status` alone.
+//!
+//! Many clusters are deployed with elastickv's `scripts/rolling-update.sh`, which takes variables instead of flags. So a step on
+//! the nodes names both.
 
 use serde::{Deserialize, Serialize};
+
+use super::{configuration::Active, status::PeerView};
+use crate::{
+    config::AuthMode,
+    nodes::Reason,
+    recorder::{Cause, Recording, SourceKind, SourceState},
+    text::listed,
+};
+
+/// Reads the command line of the node on this host, and edits the configuration to fit it.
+const INIT: &str = "sudo keyviz-fanout init --write";
+
+/// The node's certificate, at the paths of elastickv's manual. It fits, because daemons reach each other under the nodes' names.
+const CERTIFICATE: &str = "--tls-cert /etc/elastickv/admin-tls.crt --tls-key /etc/elastickv/admin-tls.key";
 
 /// Something that could be better, and how.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -9,4 +26,140 @@ pub(crate) struct Hint {
     pub(crate) text: String,
     /// What to run. It is printed in one line, so that it can be copied.
     pub(crate) command: Option<String>,
+}
+
+/// What `status` has found out.
+pub(super) struct Checked<'a> {
+    pub(super) active: &'a Active,
+    pub(super) nodes: Vec<&'a PeerView>,
+    pub(super) recording: &'a Recording,
+    pub(super) sources: &'a [SourceState],
+    /// Whether nodes have counted traffic lately, and none of it has a label.
+    pub(super) lacks_labels: bool,
+}
+
+impl Checked<'_> {
+    /// The one that hides most comes first.
+    pub(super) fn hints(&self) -> Vec<Hint> {
+        let hints = [
+            self.admin_listener(),
+            self.certificates(),
+            self.counting(),
+            self.signing_key(),
+            self.hot_keys(),
+            self.own_metrics(),
+            self.other_metrics(),
+            self.labels(),
+        ];
+        hints.into_iter().flatten().collect()
+    }
+
+    fn admin_listener(&self) -> Option<Hint> {
+        let nodes = self.failing(|node, reason| reason == Reason::Refused && node.last_success.is_none())?;
+        let step =
+            start_with("--adminEnabled --adminListen 0.0.0.0:8080", "ADMIN_ENABLED=true ADMIN_ADDRESS=0.0.0.0:8080");
+        Some(text(format!("Nothing is known of {nodes}. If the nodes run, their admin port is closed. {step}")))
+    }
+
+    fn certificates(&self) -> Option<Hint> {
+        let nodes = self.failing(|_, reason| reason == Reason::Tls)?;
+        let text =
+            format!("Nothing is known of {nodes}, because TLS fails. If the cluster has a CA of its own, name it:");
+        let command = Some(format!("{INIT} --ca-file FILE"));
+        self.active.snapshot.config.tls.ca_file.is_none().then_some(Hint { text, command })
+    }
+
+    fn counting(&self) -> Option<Hint> {
+        let nodes = self.failing(|node, _| node.counts_nothing)?;
+        Some(text(format!(
+            "No traffic is counted on {nodes}. {}",
+            start_with("--keyvizEnabled", "KEYVIZ_ENABLED=true")
+        )))
+    }
+
+    fn signing_key(&self) -> Option<Hint> {
+        let is_needed = self.active.snapshot.config.auth.mode == AuthMode::Forward || self.recording.missing.is_some();
+        let text = "There is no history, no latency and no finding about a key, because this daemon lacks the cluster's signing \
+                    key (auth.signing_key_file). This copies it from the node on this host:";
+        (is_needed && self.active.candidate.materials.sessions.is_none()).then(|| with_init(text.to_owned()))
+    }
+
+    fn hot_keys(&self) -> Option<Hint> {
+        let is_off = |state: &&SourceState| state.cause == Cause::SwitchedOff;
+        let nodes = names(self.sources.iter().filter(is_off))?;
+        let step = start_with("--keyvizHotKeysEnabled", "KEYVIZ_HOT_KEYS_ENABLED=true");
+        Some(text(format!("Single keys are not counted on {nodes}, so findings name only key ranges there. {step}")))
+    }
+
+    fn own_metrics(&self) -> Option<Hint> {
+        if self.active.snapshot.additions.node_metrics_url.is_none() {
+            let text = "Latency, errors and hot reads are not known, because node_metrics.url is not set. The nodes need no flag \
+                        for them. This takes the address from the node on this host:";
+            return Some(with_init(text.to_owned()));
+        }
+        let own = self.lacking_metrics().find(|state| state.is_own)?;
+        let what = if own.cause == Cause::Token { "token (--metricsToken)" } else { "address (--metricsAddress)" };
+        let node = &own.node;
+        let text = format!(
+            "Latency, errors and hot reads of {node} are not known. This takes the {what} from its command line:"
+        );
+        // What answered before has the right address.
+        (own.cause == Cause::Token || !own.needs_attention).then(|| with_init(text))
+    }
+
+    fn other_metrics(&self) -> Option<Hint> {
+        let is_open = |state: &&SourceState| !state.is_own && (!state.needs_attention || state.cause == Cause::Token);
+        let lacking: Vec<_> = self.lacking_metrics().filter(is_open).collect();
+        let lack = format!("Latency, errors and hot reads of {} are not known.", names(lacking.iter().copied())?);
+        if lacking.iter().all(|state| state.cause == Cause::DaemonHasNone) {
+            return Some(with_init(format!("{lack} Upgrade keyviz-fanout there, and then run there:")));
+        }
+        let snapshot = &self.active.snapshot;
+        let listen = snapshot.listen.unwrap_or(snapshot.config.server.listen);
+        let hosts = if listen.ip().is_loopback() { "on each host" } else { "on their hosts" };
+        let text = format!(
+            "{lack} Daemons that reach each other pass them on, so no node needs another flag. Run this {hosts}, with the \
+             node's certificate (--adminTLSCertFile, ADMIN_TLS_CERT_FILE) and its key. It opens port {}:",
+            listen.port()
+        );
+        Some(Hint { text, command: Some(format!("{INIT} --listen 0.0.0.0:{} {CERTIFICATE}", listen.port())) })
+    }
+
+    fn labels(&self) -> Option<Hint> {
+        let step = start_with("--keyvizLabelsEnabled", "KEYVIZ_LABELS_ENABLED=true");
+        let lack = "Redis, DynamoDB, S3 and SQS can't be told apart, and the rates of keys can be far off.";
+        self.lacks_labels.then(|| text(format!("{lack} {step}")))
+    }
+
+    fn lacking_metrics(&self) -> impl Iterator<Item = &SourceState> {
+        self.sources.iter().filter(|state| state.source == SourceKind::Metrics && !state.ok)
+    }
+
+    /// The nodes that have just failed in this way. `None` if there are none.
+    fn failing(&self, is_wanted: impl Fn(&PeerView, Reason) -> bool) -> Option<String> {
+        let has_failed = |node: &&&PeerView| {
+            node.answers == Some(false) && node.last_error.as_ref().is_some_and(|error| is_wanted(node, error.reason))
+        };
+        let entries: Vec<_> = self.nodes.iter().filter(has_failed).map(|node| &node.entry).collect();
+        (!entries.is_empty()).then(|| listed(&entries))
+    }
+}
+
+/// `None` if there are none.
+fn names<'a>(states: impl Iterator<Item = &'a SourceState>) -> Option<String> {
+    let mut names: Vec<_> = states.map(|state| &state.node).collect();
+    names.sort_unstable();
+    (!names.is_empty()).then(|| listed(&names))
+}
+
+fn start_with(flags: &str, variables: &str) -> String {
+    format!("Start the nodes with {flags}, or run rolling-update.sh with {variables}.")
+}
+
+fn text(text: String) -> Hint {
+    Hint { text, command: None }
+}
+
+fn with_init(text: String) -> Hint {
+    Hint { text, command: Some(INIT.to_owned()) }
 }

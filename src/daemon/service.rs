@@ -234,7 +234,15 @@ impl Service {
                 self.wait(active.snapshot.generation, next).await;
             }
         };
-        join(search, record).await;
+        // Not between two recordings, because a source that hangs would delay the next one.
+        let refresh = async {
+            loop {
+                let active = self.active();
+                self.recorder.sources.refresh(&active.own()).await;
+                self.wait(active.snapshot.generation, Instant::now() + 10 * MIN_PAUSE).await;
+            }
+        };
+        join(join(search, record), refresh).await;
     }
 
     async fn find_recorders(&self) -> (u64, Instant) {

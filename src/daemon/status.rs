@@ -8,14 +8,14 @@ use std::{
 };
 
 use async_std::future::timeout;
-use futures_util::future::{join, join_all};
+use futures_util::future::{join_all, join4};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
     configuration::{Active, Attempt, Counts, Watching},
-    hints::Hint,
+    hints::{Checked, Hint},
     service::Service,
 };
 use crate::{
@@ -24,8 +24,8 @@ use crate::{
     metrics::{Current, Format, Naming},
     nodes::{Context, Failure, FoundIn, LastError, MemberSource, Node, OWN_TIMEOUT, Position, Reach, Reason, Role},
     query::Findings,
-    questions::check_node,
-    recorder::Recording,
+    questions::{KEYVIZ_DISABLED, check_node, lacks_labels},
+    recorder::{Recording, SourceState},
 };
 
 /// How long `/metrics` waits for the node on this host. Prometheus gives up after ten seconds.
@@ -52,6 +52,9 @@ pub struct Status {
     /// `None` without a history: then nobody watches the traffic.
     #[serde(default)]
     pub(crate) traffic: Option<Traffic>,
+    /// Which nodes tell their metrics and their hot keys. Earlier daemons don't tell.
+    #[serde(default)]
+    pub(crate) sources: Vec<SourceState>,
     /// What could be better. Earlier daemons don't tell.
     #[serde(default)]
     pub(crate) hints: Vec<Hint>,
@@ -138,6 +141,9 @@ pub(crate) struct PeerView {
     /// Whether it answers now. Only `status` finds out, and then `last_error` is the reason if it does not.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) answers: Option<bool>,
+    /// Whether it has just said that it runs without `--keyvizEnabled`.
+    #[serde(skip)]
+    pub(super) counts_nothing: bool,
     /// The node that is asked for this entry.
     #[serde(skip)]
     asked: Option<Arc<Node>>,
@@ -149,16 +155,29 @@ impl Status {
         let active = service.active();
         let snapshot = &active.snapshot;
         let (mut running, mut local) = Introspection::with_local(service, &active);
-        let mut found = service.recorder.findings();
+        let (mut found, mut has_no_labels) = (service.recorder.findings(), false);
         // A daemon that is ending has no time for this.
         if !service.is_draining() {
             let own = active.own();
             let context = own.context();
             context.ask_for_ids().await;
             let checks = join_all(running.peers.iter_mut().chain(&mut local).map(|node| node.check(&context)));
-            let (_, now) = join(checks, timeout(OWN_TIMEOUT, Box::pin(service.recorder.findings_now(&own)))).await;
-            found = now.unwrap_or(found);
+            let findings = timeout(OWN_TIMEOUT, Box::pin(service.recorder.findings_now(&own)));
+            // Of a source that takes longer, the result before is shown.
+            let sources = timeout(OWN_TIMEOUT, Box::pin(service.recorder.sources.check(&own)));
+            let (_, now, _, labels) = join4(checks, findings, sources, lacks_labels(&context)).await;
+            (found, has_no_labels) = (now.unwrap_or(found), labels);
         }
+        let (nodes, sources) =
+            (local.iter().chain(&running.peers).collect(), service.recorder.sources.states(snapshot));
+        let checked = Checked {
+            active: &active,
+            nodes,
+            recording: &running.history,
+            sources: &sources,
+            lacks_labels: has_no_labels,
+        };
+        let hints = checked.hints();
         Self {
             version: env!("CARGO_PKG_VERSION").into(),
             pid: std::process::id(),
@@ -170,7 +189,8 @@ impl Status {
             local,
             unlisted: snapshot.unlisted(),
             traffic: found.map(|found| Traffic::from(&found.unusual)),
-            hints: Vec::new(),
+            sources,
+            hints,
             running,
         }
     }
@@ -226,6 +246,7 @@ impl PeerView {
             last_success: known.last_success,
             last_error: known.last_error,
             answers: None,
+            counts_nothing: false,
             asked: Some(Arc::clone(asked)),
         }
     }
@@ -234,6 +255,7 @@ impl PeerView {
     async fn check(&mut self, context: &Context) {
         let Some(node) = self.asked.as_ref().filter(|_| self.role != Role::Duplicate) else { return };
         let failure = check_node(context, node).await.err();
+        self.counts_nothing = failure.as_ref().is_some_and(|failure| failure.code.as_deref() == Some(KEYVIZ_DISABLED));
         // Without a session of our own, a refusal only shows that the node answers.
         let failure = failure.filter(|failure| !context.refuses_caller(failure) && !failure.ourselves);
         let failure = failure.map(|failure| {
@@ -359,6 +381,7 @@ impl Service {
             sources: snapshot.member_sources(),
             unlisted: snapshot.unlisted().len(),
             numbers,
+            node_sources: self.recorder.sources.states(snapshot),
             findings: self.recorder.findings(),
             naming: Naming { user_keys, public_url },
         };

@@ -11,18 +11,25 @@
 //! explains it.
 //!
 //! They also tell the effect of other findings: what clients have waited for since they began.
+//!
+//! **If only some nodes tell their requests**, each sentence says which ones it is about, and names the others. A node that becomes
+//! the leader gets the requests of all clients, so more reads or more errors on it are no finding if they began with an election.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::{Range, RangeInclusive},
+    slice,
+};
 
 use super::curve::during;
 use super::summary::{MAX_NAME, advice, change, cut, end, number, per_second, percent, time};
 use super::surge::Level;
-use super::{Finding, Grid, Kind, MIN_WINDOWS, Severity, Traffic, count, median, seconds, size};
+use super::{Finding, Grid, Kind, MIN_WINDOWS, Severity, Traffic, count, median, raft_group, seconds, size};
 use crate::{
     elastickv::{Outcome, Scope, is_read, is_request},
     matrix::Series,
-    node_metrics::{Command, Commands, Latency, Protocol},
-    text::escape,
+    node_metrics::{Command, Commands, Latency, Partial, Protocol},
+    text::{escape, listed},
 };
 
 /// How many windows before an incident say what is usual.
@@ -53,14 +60,16 @@ const MIN_USED: f64 = 0.05;
 
 /// Adds what the commands of clients tell. The findings must be joined, and again after this. `returning` are those that are no
 /// warnings because they come each day or week. `None` if the writes could not be searched: then nobody knows why commands are slow.
+/// `elections` are the times in which a Raft group may have got another leader.
 pub(crate) fn add_commands(
     findings: &mut Vec<Finding>,
     returning: Option<&[Finding]>,
     commands: &Commands,
+    elections: &[Election],
     is_past: bool,
 ) {
-    findings.extend(hot_reads(commands, findings, is_past));
-    findings.extend(errors(commands, findings, is_past));
+    findings.extend(hot_reads(commands, findings, elections, is_past));
+    findings.extend(errors(commands, findings, elections, is_past));
     if let Some(returning) = returning {
         let known = [findings, returning].concat();
         findings.extend(slow(commands, &known, is_past));
@@ -78,8 +87,42 @@ pub(crate) fn add_effects(findings: &mut [Finding], commands: &Commands) {
     }
 }
 
+/// The time in which an election took place, Unix milliseconds.
+pub(crate) type Election = RangeInclusive<i64>;
+
+/// The elections that the Raft terms in `traffic` show. Without traffic, no term is known, so such a time can be long.
+pub(crate) fn elections(traffic: &Traffic<'_>) -> Vec<Election> {
+    let mut terms: BTreeMap<(u64, u64), Range<usize>> = BTreeMap::new();
+    for (row, group) in traffic.rows.iter().filter_map(|row| Some((row, raft_group(row)?))) {
+        for (columns, term) in row.leader_terms.runs().filter(|(_, term)| *term != 0) {
+            let known = terms.entry((group, term)).or_insert(columns.clone());
+            *known = known.start.min(columns.start)..known.end.max(columns.end);
+        }
+    }
+    let pairs = terms.iter().zip(terms.iter().skip(1)).filter(|(((group, _), _), ((same, _), _))| group == same);
+    let between = |((_, old), (_, new)): ((_, &Range<usize>), (_, &Range<usize>))| {
+        let [last, first] = [old.end - 1, new.start].map(|column| traffic.column_unix_ms[column]);
+        last.min(first)..=last.max(first)
+    };
+    pairs.map(between).collect()
+}
+
+/// Whether a rise may only mean that requests have moved here from a node that does not tell them.
+fn may_have_moved(commands: &Commands, finding: &Finding, elections: &[Election]) -> bool {
+    // A window for the matrix and one for the metrics, which are read at other times.
+    let margin = 2 * commands.step_ms;
+    let is_near =
+        |election: &Election| (election.start() - margin..=election.end() + margin).contains(&finding.since_unix_ms);
+    partial_during(commands, finding).is_some() && elections.iter().any(is_near)
+}
+
+/// Whose requests are known while a finding lasts. `None` if those of all nodes are.
+pub(crate) fn partial_during(commands: &Commands, finding: &Finding) -> Option<Partial> {
+    commands.partial(slice::from_ref(&during(finding, commands.ends())))
+}
+
 /// At most one for each time: the command or the table that rose most.
-fn hot_reads(commands: &Commands, known: &[Finding], is_past: bool) -> Vec<Finding> {
+fn hot_reads(commands: &Commands, known: &[Finding], elections: &[Election], is_past: bool) -> Vec<Finding> {
     let all = commands.counts(|requests| requests.are_reads() && !matches!(requests.scope, Scope::Table(_)));
     let redis = commands.all().into_iter().filter(|command| command.protocol == Protocol::Redis);
     let tables: BTreeSet<&str> = commands.tables().collect();
@@ -89,7 +132,8 @@ fn hot_reads(commands: &Commands, known: &[Finding], is_past: bool) -> Vec<Findi
         let counts = commands.counts(|requests| requests.are_reads_of(&name));
         for (finding, columns) in rises(commands, Kind::HotReads, &counts, &counts, is_past) {
             let share = finding.rate / rate(commands, &all, columns).max(f64::MIN_POSITIVE);
-            if share >= MIN_READS && finding.rate - finding.usual_rate >= MIN_MORE_READS {
+            let is_much = share >= MIN_READS && finding.rate - finding.usual_rate >= MIN_MORE_READS;
+            if is_much && !may_have_moved(commands, &finding, elections) {
                 found.push(Finding { name: name.clone(), share: share.min(1.0), ..finding });
             }
         }
@@ -102,25 +146,32 @@ fn hot_reads(commands: &Commands, known: &[Finding], is_past: bool) -> Vec<Findi
             |other: &&Finding| other.series == Series::Reads && other.kind == Kind::HotRange && other.overlaps(finding);
         let place = known.iter().find(is_place).map(|place| format!(" Most are in {}.", cut(&place.name, MAX_NAME)));
         let (what, place) = if name.starts_with("table ") { ("Reads of", None) } else { ("Reads with", place) };
+        let partial = partial_during(commands, finding);
         format!(
-            "{}: {} of all reads.{}{}",
+            "{}: {} of all reads{}.{}{}{}",
             change(finding, &format!("{what} {name}"), newest),
             percent(finding.share),
+            Partial::on(partial.as_ref()),
             place.unwrap_or_default(),
-            end(finding, "ended", newest)
+            end(finding, "ended", newest),
+            Partial::note(partial.as_ref())
         )
     })
 }
 
 /// At most one for each time: the command that fails most. Nothing if `known` findings say why commands fail.
-fn errors(commands: &Commands, known: &[Finding], is_past: bool) -> Vec<Finding> {
+fn errors(commands: &Commands, known: &[Finding], elections: &[Election], is_past: bool) -> Vec<Finding> {
     let mut found: Vec<Finding> = Vec::new();
     for command in commands.all().into_iter().filter(|command| is_request(&command.name)) {
         let all = commands.counts(|requests| command.includes(requests));
         let failed = commands.counts(|requests| command.includes(requests) && requests.outcome == Outcome::Failed);
         for (finding, columns) in rises(commands, Kind::Errors, &failed, &failed, is_past) {
+            let all_before = rate(commands, &all, before(columns.start));
             let share = finding.rate / rate(commands, &all, columns).max(f64::MIN_POSITIVE);
-            let is_explained = known.iter().any(|other| other.kind == Kind::LeadersApart && other.hides(&finding));
+            // If more requests come to a node, more of them fail there, but not a larger part.
+            let is_larger_part = all_before > 0.0 && share >= MORE_ERRORS * finding.usual_rate / all_before;
+            let is_explained = known.iter().any(|other| other.kind == Kind::LeadersApart && other.hides(&finding))
+                || !is_larger_part && may_have_moved(commands, &finding, elections);
             if share >= MIN_FAILED && !is_explained {
                 let (name, series) = (command.name.clone(), series(&command));
                 found.push(Finding { name, series, share: share.min(1.0), ..finding });
@@ -130,12 +181,14 @@ fn errors(commands: &Commands, known: &[Finding], is_past: bool) -> Vec<Finding>
     found.sort_by(|a, b| b.rate.total_cmp(&a.rate));
     let newest = commands.ends().last().copied().unwrap_or_default();
     one_for_each_time(found, |finding| {
-        let requests = format!("{} of all {} requests", percent(finding.share), finding.name);
+        let partial = partial_during(commands, finding);
+        let (on, note) = (Partial::on(partial.as_ref()), Partial::note(partial.as_ref()));
+        let requests = format!("{} of all {} requests{on}", percent(finding.share), finding.name);
         let (at, failed) = (time(finding.since_unix_ms, newest), per_second(finding.rate, finding.series));
         if finding.until_unix_ms.is_none() {
-            return format!("Clients get errors: {requests} have failed since {at}, {failed}.");
+            return format!("Clients get errors: {requests} have failed since {at}, {failed}.{note}");
         }
-        format!("Clients got errors: {requests} failed from {at} on, {failed}.{}", end(finding, "ended", newest))
+        format!("Clients got errors: {requests} failed from {at} on, {failed}.{}{note}", end(finding, "ended", newest))
     })
 }
 
@@ -188,7 +241,9 @@ fn rises(
         let rate = rate(commands, counts, period.columns.clone());
         (Finding { rate, usual_rate, ..finding }, period.columns)
     });
-    found.collect()
+    // If the nodes that tell their requests change all the time, nobody can say whose these are.
+    let has_node = |finding: &Finding| partial_during(commands, finding).is_none_or(|some| !some.measured.is_empty());
+    found.filter(|(finding, _)| has_node(finding)).collect()
 }
 
 /// The columns that say what was usual before.
@@ -215,9 +270,15 @@ pub(crate) struct Slower {
 }
 
 impl Slower {
-    /// `None` if there were too few requests. With a node, only those of its clients count.
+    /// `None` if there were too few requests. With a node, only those of its clients count. Otherwise, those of all nodes that are
+    /// known at both times: a command is not slower because the metrics of a fast node are missing.
     fn new(commands: &Commands, command: &Command, node: Option<&str>, times: &[Range<usize>; 2]) -> Option<Self> {
-        let took = commands.times(command, node);
+        let took = match commands.partial(times).filter(|_| node.is_none()) {
+            Some(Partial { measured, .. }) => {
+                commands.times_on(command, |node| measured.iter().any(|known| known == node))
+            }
+            None => commands.times(command, node),
+        };
         let (before, now) = (took.latency(times[0].clone())?, took.latency(times[1].clone())?);
         Some(Self { command: command.name.clone(), before, now })
     }
@@ -257,21 +318,19 @@ fn slow(commands: &Commands, known: &[Finding], is_past: bool) -> Vec<Finding> {
     let newest = commands.ends().last().copied().unwrap_or_default();
     let mut slowest: Vec<Finding> = Vec::new();
     for nodes in [vec![None], commands.nodes().map(Some).collect()] {
-        let mut found: Vec<(Finding, Slower, &str)> = Vec::new();
+        let mut found: Vec<(Finding, Slower, Whose)> = Vec::new();
         for command in commands.all().into_iter().filter(|command| is_request(&command.name)) {
             found.extend(nodes.iter().flat_map(|node| times_of(commands, &command, *node, is_past)));
         }
         found.sort_by(|a, b| b.1.rise_ms().total_cmp(&a.1.rise_ms()));
-        for (mut finding, slower, others) in found {
+        for (mut finding, slower, Whose { clients, others }) in found {
             let is_explained = known.iter().any(|other| is_cause(other) && other.hides(&finding));
             if is_explained || slowest.iter().any(|slow| slow.hides(&finding)) {
                 continue;
             }
-            let node = finding.leader.as_ref().map(|node| format!("For clients of {}, ", escape(node)));
             let is_quiet = !known.iter().any(|other| is_hot(other) && other.overlaps(&finding));
             finding.summary = format!(
-                "{}{} since {}{}.{others}{}",
-                node.unwrap_or_default(),
+                "{clients}{} since {}{}.{others}{}",
                 slower.sentence(if finding.until_unix_ms.is_none() { "has taken" } else { "took" }),
                 time(finding.since_unix_ms, newest),
                 if is_quiet { ", and no key is hot" } else { "" },
@@ -284,13 +343,21 @@ fn slow(commands: &Commands, known: &[Finding], is_past: bool) -> Vec<Finding> {
     slowest
 }
 
+/// Who waits for a slow command, in words.
+struct Whose {
+    /// For example "For clients of n1, ". Empty if all do.
+    clients: String,
+    /// What is known about the other nodes.
+    others: String,
+}
+
 /// When this command was slow, and what is known about the other nodes.
 fn times_of(
     commands: &Commands,
     command: &Command,
     node: Option<&str>,
     is_past: bool,
-) -> Vec<(Finding, Slower, &'static str)> {
+) -> Vec<(Finding, Slower, Whose)> {
     let counts = commands.counts(|requests| command.includes(requests));
     let rises = rises(commands, Kind::Slow, &medians(commands, command, node), &counts, is_past);
     let found = rises.into_iter().filter_map(|(finding, columns)| {
@@ -303,9 +370,15 @@ fn times_of(
             return None;
         }
         let are_same = node.is_some() && others.iter().all(|other| other.as_ref().is_some_and(Slower::is_same));
-        let others = if are_same { " The other nodes are as fast as before." } else { "" };
+        let partial = commands.partial(&times);
+        let others = match &partial {
+            None if are_same => " The other nodes are as fast as before.".to_owned(),
+            partial => Partial::note(partial.as_ref()),
+        };
+        let clients = node.map(|node| escape(node).into_owned()).or_else(|| Some(listed(&partial?.measured)));
+        let clients = clients.map_or_else(String::new, |nodes| format!("For clients of {nodes}, "));
         let (name, leader) = (command.name.clone(), node.map(str::to_owned));
-        Some((Finding { name, series: series(command), leader, ..finding }, slower, others))
+        Some((Finding { name, series: series(command), leader, ..finding }, slower, Whose { clients, others }))
     });
     found.collect()
 }
@@ -329,19 +402,23 @@ fn medians(commands: &Commands, command: &Command, node: Option<&str>) -> Vec<u6
 /// known.
 fn effect(commands: &Commands, of: &Finding) -> Option<String> {
     // Only the newest windows say what is so now.
-    let Effects { failing, slower, are_same } = Effects::new(commands, of, BEFORE)?;
+    let Effects { failing, slower, are_same, partial } = Effects::new(commands, of, BEFORE)?;
+    // A finding about reads has said it already.
+    let note = Some(Partial::note(partial.as_ref())).filter(|note| !of.summary.contains(note)).unwrap_or_default();
+    let on = Partial::on(partial.as_ref());
     let (when, take, fail, wait) = match of.until_unix_ms {
         None => ("Since then", "takes", "fail", "wait"),
         Some(_) => ("During this time", "took", "failed", "waited"),
     };
     // An error is worse than a slow answer.
     if let Some((command, share)) = failing.first() {
-        return Some(format!("{when}, {} of all {command} requests {fail}.", percent(*share)));
+        return Some(format!("{when}, {} of all {command} requests{on} {fail}.{note}", percent(*share)));
     }
     if let Some(slower) = slower.first() {
-        return Some(format!("{when}, {}.", slower.sentence(take)));
+        return Some(format!("{when}, {}{on}.{note}", slower.sentence(take)));
     }
-    are_same.then(|| format!("Clients {wait} no longer than before."))
+    let whose = partial.map_or_else(String::new, |partial| format!(" of {}", listed(&partial.measured)));
+    are_same.then(|| format!("Clients{whose} {wait} no longer than before.{note}"))
 }
 
 /// What has changed for clients since a finding began.
@@ -352,6 +429,8 @@ pub(crate) struct Effects {
     pub(crate) slower: Vec<Slower>,
     /// Whether clients notice nothing.
     pub(crate) are_same: bool,
+    /// Which nodes all this is about. `None`: all.
+    pub(crate) partial: Option<Partial>,
 }
 
 impl Effects {
@@ -359,7 +438,9 @@ impl Effects {
     pub(crate) fn new(commands: &Commands, of: &Finding, newest: usize) -> Option<Self> {
         let columns = during(of, commands.ends());
         let times = [before(columns.start), columns.start.max(columns.end.saturating_sub(newest))..columns.end];
-        if times.iter().any(|columns| columns.len() < MIN_WINDOWS) {
+        let partial = commands.partial(&times);
+        let has_no_node = partial.as_ref().is_some_and(|partial| partial.measured.is_empty());
+        if has_no_node || times.iter().any(|columns| columns.len() < MIN_WINDOWS) {
             return None;
         }
         let rates = |command: &Command, outcomes: &[Outcome]| {
@@ -387,6 +468,6 @@ impl Effects {
         let clearly = slower.filter(|(slower, _)| slower.factor() >= EFFECT_FACTOR && slower.rise_ms() >= EFFECT_MS);
         let mut slower: Vec<_> = clearly.collect();
         slower.sort_by(|a, b| (b.0.rise_ms() * b.1).total_cmp(&(a.0.rise_ms() * a.1)));
-        Some(Self { failing, slower: slower.into_iter().map(|(slower, _)| slower).collect(), are_same })
+        Some(Self { failing, slower: slower.into_iter().map(|(slower, _)| slower).collect(), are_same, partial })
     }
 }

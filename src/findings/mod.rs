@@ -50,7 +50,7 @@ pub use finding::{Advice, Finding, Kind, Severity, Shape, mark_same_incident};
 pub use input::{Cluster, Group, Input, Member, Traffic};
 pub use returning::{Every, Returning, Returns};
 
-pub(crate) use commands::{Effects, add_commands, add_effects};
+pub(crate) use commands::{Effects, Election, add_commands, add_effects, elections, partial_during};
 pub(crate) use curve::{Curve, Point};
 pub(crate) use incident::Found;
 pub(crate) use input::Background;

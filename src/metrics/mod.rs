@@ -29,6 +29,8 @@ use crate::{
     nodes::{MemberSource, Usage},
     process_limits::CONNECTIONS,
     query::FindingsAnswer,
+    recorder::SourceState,
+    text::escape,
 };
 
 /// The start of every metric's name.
@@ -79,6 +81,8 @@ pub struct Current {
     pub unlisted: usize,
     /// Further metrics: name, description and value.
     pub(crate) numbers: Vec<(&'static str, &'static str, u64)>,
+    /// Which nodes tell their metrics and their hot keys.
+    pub(crate) node_sources: Vec<SourceState>,
     /// What is unusual.
     pub(crate) findings: Option<Arc<FindingsAnswer>>,
     /// How the metrics name it.
@@ -273,6 +277,14 @@ impl Current {
             let label = labels([("source", source)]);
             members.get_or_create(&label).set(found.len() as u64);
             read_at.get_or_create(&label).set(at.map_or(0, Timestamp::as_second));
+        }
+        let help = "1 if a node's metrics or hot keys have answered before and fail, or if it refuses the token";
+        let failing: Family<Labels, Gauge> = registered(registry, "source_failing", help);
+        let was_asked = |state: &&SourceState| state.ok || state.error.is_some();
+        for SourceState { source, node, needs_attention, .. } in self.node_sources.iter().filter(was_asked) {
+            failing
+                .get_or_create(&labels([("source", source.as_str()), ("node", &escape(node))]))
+                .set((*needs_attention).into());
         }
         if let Some(findings) = &self.findings {
             findings::register(&findings.unusual, &self.naming, registry);

@@ -13,6 +13,7 @@ use crate::matrix::RowMeta;
 use crate::{
     elastickv::{Outcome, Requests, Scope},
     matrix::{Table, to_f64},
+    text::listed,
     words::words,
 };
 
@@ -69,6 +70,27 @@ pub(crate) struct Commands {
     /// For each node, the row of the table with all its requests. There is at least one in each column for which the node has
     /// told them.
     nodes: BTreeMap<String, usize>,
+    /// The members of the cluster, whether they tell their requests or not.
+    members: Vec<String>,
+}
+
+/// Whose requests are known at some time, if they are not those of all nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Partial {
+    pub(crate) measured: Vec<String>,
+    pub(crate) missing: Vec<String>,
+}
+
+impl Partial {
+    /// For example " on n1". Empty if all nodes are known.
+    pub(crate) fn on(partial: Option<&Self>) -> String {
+        partial.map_or_else(String::new, |partial| format!(" on {}", listed(&partial.measured)))
+    }
+
+    /// For example " Not measured on n2 and n3." Empty if all nodes are known.
+    pub(crate) fn note(partial: Option<&Self>) -> String {
+        partial.map_or_else(String::new, |partial| format!(" Not measured on {}.", listed(&partial.missing)))
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -91,7 +113,24 @@ impl Commands {
                 rows.push(Row { place: row, node: node.to_owned(), requests });
             }
         }
-        Self { step_ms, table, rows, nodes }
+        Self { step_ms, table, rows, nodes, members: Vec::new() }
+    }
+
+    /// The same, in a cluster with these nodes: their ids, or their names if the ids are not known.
+    pub(crate) fn in_cluster(self, members: Vec<String>) -> Self {
+        Self { members, ..self }
+    }
+
+    /// Which nodes have told their requests in all of these `times`, and which have not. `None` if all have.
+    pub(crate) fn partial(&self, times: &[Range<usize>]) -> Option<Partial> {
+        let measured = self.nodes().filter(|node| times.iter().all(|columns| self.knows(node, columns)));
+        let measured: Vec<_> = measured.map(str::to_owned).collect();
+        // A member whose id is not known can be any of them.
+        if measured.len() >= self.members.len() {
+            return None;
+        }
+        let missing = self.members.iter().filter(|member| !measured.contains(member)).cloned().collect();
+        Some(Partial { measured, missing })
     }
 
     /// The end of each column, Unix milliseconds, ascending.
@@ -160,8 +199,13 @@ impl Commands {
 
     /// The times of this command. With a node, only those of the clients that asked it.
     pub(crate) fn times(&self, command: &Command, node: Option<&str>) -> Times<'_> {
+        self.times_on(command, |other| node.is_none_or(|node| node == other))
+    }
+
+    /// The times of this command on the wanted nodes.
+    pub(crate) fn times_on(&self, command: &Command, is_wanted: impl Fn(&str) -> bool) -> Times<'_> {
         let mut nodes: BTreeMap<&str, Vec<(usize, &[u64])>> = BTreeMap::new();
-        for row in self.rows.iter().filter(|row| node.is_none_or(|node| node == row.node)) {
+        for row in self.rows.iter().filter(|row| is_wanted(&row.node)) {
             if let Scope::Redis(limit) | Scope::DynamoDb(limit) = row.requests.scope
                 && row.requests.outcome == Outcome::Done
                 && command.includes(&row.requests)
@@ -278,6 +322,13 @@ impl Commands {
             ..Table::default()
         };
         Self::new(table, 60_000)
+    }
+
+    /// The same if this node has not told its requests in these columns.
+    pub(crate) fn without(mut self, node: &str, columns: Range<usize>) -> Self {
+        let start = self.nodes[node] * self.ends().len();
+        self.table.values[start..][columns].fill(0);
+        self
     }
 }
 

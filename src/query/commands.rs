@@ -1,6 +1,6 @@
 //! How often clients used each command, and how long it took: from the history.
 
-use std::sync::Arc;
+use std::{slice, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
@@ -10,11 +10,14 @@ use crate::{
     history::{Counted, History},
     matrix::{MatrixQuery, to_f64},
     node_metrics::{Command, Commands, Protocol},
-    nodes::{Context, Memory},
+    nodes::{Context, Memory, Snapshot},
 };
 
 /// The path of the commands.
 pub const COMMANDS_PATH: &str = "/admin/api/v1/keyviz/commands";
+
+/// So many columns say whose metrics are known at the end of a time. A node that misses one question is not missing yet.
+const NEWEST: usize = 3;
 
 /// What is recorded for this time, and the memory for it. `None` if there is nothing. Without a start, it is the last day.
 pub(crate) async fn recorded_commands(
@@ -30,7 +33,15 @@ pub(crate) async fn recorded_commands(
     let (answer, mut memory) = read(context, history, Counted::Commands, times, (usize::MAX, 3)).await?;
     memory.shrink((answer.table.values.len() * (size_of::<u64>() + size_of::<u32>())) as u64);
     let step_ms = answer.step_ms.filter(|_| !answer.table.rows.is_empty());
-    Ok(step_ms.map(|step_ms| (Commands::new(answer.table, step_ms), memory)))
+    Ok(step_ms.map(|step_ms| (Commands::new(answer.table, step_ms).in_cluster(members(&context.snapshot)), memory)))
+}
+
+/// The ids of all members of the cluster, or their names if the ids are not known.
+fn members(snapshot: &Snapshot) -> Vec<String> {
+    let asked = snapshot.each_once().into_iter().map(|node| node.id().unwrap_or_else(|| node.name.clone()));
+    let mut members: Vec<_> = asked.chain(snapshot.unlisted()).collect();
+    members.sort_unstable();
+    members
 }
 
 /// The answer as JSON.
@@ -40,6 +51,9 @@ pub(crate) struct CommandsAnswer {
     step_ms: i64,
     /// The nodes whose metrics are in it.
     nodes: Vec<String>,
+    /// The members of the cluster whose metrics are not in the newest columns. Earlier daemons don't tell.
+    #[serde(default)]
+    missing_nodes: Vec<String>,
     /// The one with the most requests first.
     commands: Vec<CommandRates>,
 }
@@ -71,7 +85,10 @@ pub(crate) async fn commands_answer(
         let _memory = memory;
         let mut all: Vec<_> = commands.all().into_iter().map(|command| rates(&commands, &command)).collect();
         all.sort_by(|a, b| b.rate.iter().sum::<f64>().total_cmp(&a.rate.iter().sum()));
+        let columns = commands.ends().len();
+        let partial = commands.partial(slice::from_ref(&(columns.saturating_sub(NEWEST)..columns)));
         CommandsAnswer {
+            missing_nodes: partial.map(|partial| partial.missing).unwrap_or_default(),
             nodes: commands.nodes().map(str::to_owned).collect(),
             commands: all,
             step_ms: commands.step_ms,
@@ -82,6 +99,12 @@ pub(crate) async fn commands_answer(
 }
 
 impl CommandsAnswer {
+    /// The nodes that the newest columns are about. `None` if these are all.
+    pub(crate) fn only_of(&self) -> Option<Vec<String>> {
+        let measured = self.nodes.iter().filter(|node| !self.missing_nodes.contains(node));
+        (!self.missing_nodes.is_empty()).then(|| measured.cloned().collect())
+    }
+
     /// The commands that clients use most, with their newest median times in milliseconds. The slowest one comes first.
     pub(crate) fn slowest(&self) -> Vec<(&str, f64)> {
         /// A command with a smaller share of the newest requests is left out.

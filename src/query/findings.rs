@@ -15,7 +15,7 @@ use super::{
     returning,
 };
 use crate::{
-    findings::{self, Background, Finding, Found, Group, Input, Kind, Member, Returning, Traffic},
+    findings::{self, Background, Election, Finding, Found, Group, Input, Kind, Member, Returning, Traffic},
     history::{self, Counted, Event, History, Leader, NodeEventKind, Wanted},
     matrix::{InvalidQuery, MAX_ROWS, MatrixQuery, Series, first, series},
     merge::Merged,
@@ -34,6 +34,9 @@ pub const FINDINGS_PATH: &str = "/admin/api/v1/keyviz/findings";
 /// This time before and after the wanted range is looked at, too. So it is known what is usual, and what has ended.
 /// Milliseconds.
 const AROUND_MS: i64 = 6 * 3_600_000;
+
+/// A daemon notices a new leader within this time: it asks once per window, which is usually a minute. Milliseconds.
+const NOTICED_MS: i64 = 65_000;
 
 /// Restarts are news for this time. Milliseconds.
 const NEWS_MS: i64 = 3_600_000;
@@ -184,13 +187,19 @@ pub(crate) async fn cluster_findings(
     let hot_keys = hot_keys(context, history, query).await;
     let (commands, _commands_memory) = commands(context, history, query, now_ms).await.unzip();
     let (groups, background) = groups(context).await;
-    let background = Background { commands, hides_keys: !may_see_keys, ..background };
+    // The rates of keys are corrected by the requests of all clients. A node that is down has none.
+    let running = context.snapshot.each_once().iter().filter(|node| !node.is_failing()).count();
+    let of_all = commands.clone().filter(|commands| commands.nodes().count() >= running);
+    let background = Background { commands: of_all, hides_keys: !may_see_keys, ..background };
+    let elections = background.leads_since_unix_ms.values().map(|since| since - NOTICED_MS..=*since).collect();
     let answer =
         Findings { generated_at: Timestamp::now(), step_ms: None, complete: true, findings: vec![], hottest: vec![] };
     let mut search = Search {
         query,
         hot_keys,
         background,
+        commands,
+        elections,
         found: Vec::new(),
         missing_nodes: BTreeSet::new(),
         events: Vec::new(),
@@ -254,6 +263,9 @@ struct Search {
     query: FindingsQuery,
     hot_keys: Option<(Merged, Memory)>,
     background: Background,
+    /// The requests of clients, on the nodes that tell them.
+    commands: Option<Arc<Commands>>,
+    elections: Vec<Election>,
     found: Vec<Found>,
     missing_nodes: BTreeSet<String>,
     /// What happened to nodes. Every series has the same.
@@ -278,6 +290,9 @@ impl Search {
         let input = Input { series: vec![Traffic::from(merged)], hot_keys, cluster, is_past };
         let found = findings::find_with(&input, &mut self.background);
         self.found.extend(found.into_iter().filter(|found| self.query.includes(&found.finding)));
+        if self.commands.is_some() {
+            self.elections.extend(findings::elections(&Traffic::from(merged)));
+        }
         self.missing_nodes.extend(looked.missing_nodes);
         self.events = looked.events;
         self.answer.hottest.extend(hottest(merged));
@@ -294,7 +309,7 @@ impl Search {
         let step_ms = self.answer.step_ms.unwrap_or_default();
         let (mut findings, mut returning) = returning::divide(history, self.found, now_ms);
         arrange(&mut findings, step_ms);
-        if let Some(commands) = &self.background.commands {
+        if let Some(commands) = &self.commands {
             let newest = commands.ends().last().copied();
             let is_past = self.query.ends_before_next(newest, Some(commands.step_ms))
                 || newest.is_none_or(|newest| now_ms - newest > OLD * commands.step_ms);
@@ -302,7 +317,7 @@ impl Search {
             let usual: Vec<_> = returning.iter().map(|one| one.finding.clone()).collect();
             let usual = Some(&usual[..]).filter(|_| self.query.series.is_none() && has_all);
             let known = findings.len();
-            findings::add_commands(&mut findings, usual, commands, is_past);
+            findings::add_commands(&mut findings, usual, commands, &self.elections, is_past);
             let new = findings.split_off(known).into_iter().filter(|finding| self.query.includes(finding));
             let new = new.map(Found::from).collect();
             let (new, more) = returning::divide(history, new, now_ms);
@@ -378,8 +393,7 @@ fn arrange(findings: &mut Vec<Finding>, step_ms: i64) {
     findings::mark_same_incident(findings, step_ms);
 }
 
-/// How clients used the commands, and the memory of it. `None` if a node does not tell its requests: then more of them could only
-/// mean that another node leads.
+/// How clients used the commands, and the memory of it. `None` if no node tells.
 async fn commands(
     context: &Context,
     history: Option<&Arc<History>>,
@@ -387,9 +401,7 @@ async fn commands(
     now_ms: i64,
 ) -> Option<(Arc<Commands>, Memory)> {
     let (commands, memory) = recorded_commands(context, history?, query.around(), now_ms).await.ok().flatten()?;
-    // A node that is down can't tell anything.
-    let expected = context.snapshot.each_once().iter().filter(|node| node.state.get().failing.is_none()).count();
-    (commands.nodes().count() >= expected).then(|| (Arc::new(commands), memory))
+    Some((Arc::new(commands), memory))
 }
 
 /// The recorded hot keys, and their memory. `None` if there are none, or if they can't be read now: the ranges still tell what is

@@ -8,7 +8,7 @@ use futures_util::{
 };
 use serde_json::Value;
 
-use super::ask_for_metrics;
+use super::{MetricsSource, Way};
 use crate::{
     elastickv::RaftPort,
     findings::Group,
@@ -56,8 +56,11 @@ pub(crate) async fn raft_ports(context: &Context, groups: &BTreeMap<u64, Group>)
 
 /// The ports in the metrics of the first node that tells them.
 async fn from_metrics(context: &Context) -> Vec<RaftPort> {
-    let asked = ask_for_metrics(context).into_iter().map(|answer| {
-        let members = answer.map(|(_, answer)| answer.ok().map(|metrics| metrics.members));
+    let sources = MetricsSource::all(&context.snapshot);
+    // Other daemons pass on only the counters.
+    let ways = sources.iter().flat_map(|source| source.ways.iter().map(move |way| (source, way)));
+    let asked = ways.filter(|(_, way)| matches!(way, Way::Direct(_))).map(|(source, way)| {
+        let members = source.ask(context, way).map(|answer| answer.ok().map(|metrics| metrics.members));
         members.map(|members| members.filter(|members| !members.is_empty()).ok_or(())).boxed()
     });
     let asked: Vec<_> = asked.collect();

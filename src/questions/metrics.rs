@@ -1,49 +1,124 @@
-//! The metrics of each node, as it serves them to Prometheus.
+//! The metrics of each node: as it serves them to Prometheus, or as the daemon on its host passes them on.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{fmt, sync::Arc};
 
 use async_std::task;
 use url::Url;
 
 use crate::{
+    config::{AdminUrl, host_and_port},
     elastickv::Metrics,
-    nodes::{Caller, Context, Endpoint, Failure, Reason},
+    node_metrics::Counters,
+    nodes::{Caller, Context, Endpoint, Failure, Node, Reason, Role, Snapshot},
+    text::escape,
 };
 
-/// Largest answer of a node that is read, bytes. With 512 DynamoDB tables, the most that a node reports, it has about 3 MB.
+/// The path at which a daemon passes on the counters of its own node.
+pub(crate) const COUNTERS_PATH: &str = "/admin/api/v1/keyviz/counters";
+
+/// Largest answer that is read, bytes. With 512 DynamoDB tables, the most that a node reports, it has about 3 MB.
 const MAX_METRICS: u64 = 8 << 20;
 
-/// Asks each node for its metrics. The answer has the URL, and what the node says, or why it does not answer. Nobody is asked if
-/// `node_metrics.url` is not set.
-pub(crate) fn ask_for_metrics(
-    context: &Context,
-) -> Vec<impl Future<Output = (String, Result<Metrics, Failure>)> + use<>> {
-    let snapshot = &context.snapshot;
-    let Some(url) = snapshot.additions.node_metrics_url.as_ref() else { return Vec::new() };
-    let hosts: BTreeSet<String> = if url.is_for_all() {
-        let nodes = snapshot.each_once();
-        nodes.iter().filter_map(|node| node.url()?.host_str().map(str::to_owned)).collect()
-    } else {
-        BTreeSet::from([String::new()])
-    };
-    // Nobody's session belongs there.
-    let caller = Caller { credentials: snapshot.for_metrics.clone(), ..Caller::default() };
-    // Nodes that hang may have used up the time.
-    let context = Context { caller: Arc::new(caller), ..context.with_new_deadline() };
-    let ask = |url: Url| {
-        let context = context.clone();
-        async move {
-            let (name, path, node) = (url.to_string(), url.path().to_owned(), Endpoint::from(url));
-            let answer = async {
-                let mut reply = context.get(&node, &path, "", MAX_METRICS).await?;
-                let text = reply.body().await?;
-                let metrics = task::spawn_blocking(move || Metrics::read(&String::from_utf8_lossy(&text))).await;
-                let message =
-                    "these are not the metrics of a node; write the address in the node's flag --metricsAddress";
-                if metrics.node.is_some() { Ok(metrics) } else { Err(Failure::new(Reason::Decode, message)) }
-            };
-            (name, answer.await)
+/// One way to get the metrics of a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Way {
+    /// From the node itself, with the token.
+    Direct(Url),
+    /// From the daemon on its host, with a session.
+    Daemon(Endpoint),
+}
+
+/// A node, and all ways that may lead to its metrics.
+pub(crate) struct MetricsSource {
+    /// `None` for the node on this host if `local.source` is `"none"`.
+    pub(crate) node: Option<Arc<Node>>,
+    /// Whether it is the node on this host.
+    pub(crate) is_own: bool,
+    /// The direct ones first. Empty if there is none.
+    pub(crate) ways: Vec<Way>,
+}
+
+impl MetricsSource {
+    /// The node on this host first, then each other one. Empty if `node_metrics.url` is not set.
+    pub(crate) fn all(snapshot: &Snapshot) -> Vec<Self> {
+        let Some(url) = &snapshot.additions.node_metrics_url else { return Vec::new() };
+        let other = |node: Arc<Node>| {
+            let direct = direct(url, &node).filter(|_| url.is_for_all());
+            let ways = direct.into_iter().chain(snapshot.daemon_beside(&node).map(Way::Daemon)).collect();
+            Self { node: Some(node), is_own: false, ways }
+        };
+        Self::own(snapshot).into_iter().chain(snapshot.others().into_iter().map(other)).collect()
+    }
+
+    /// The node on this host. `local.url` often has its loopback address, while its metrics are bound to the address by which the
+    /// other nodes know it. So `{host}` stands for each of its addresses.
+    pub(crate) fn own(snapshot: &Snapshot) -> Option<Self> {
+        let (url, node) = (snapshot.additions.node_metrics_url.as_ref()?, snapshot.local.clone());
+        if !url.is_for_all() {
+            return Some(Self { node, is_own: true, ways: url.of_node("").map(Way::Direct).into_iter().collect() });
         }
-    };
-    hosts.iter().filter_map(|host| url.of_node(host)).map(ask).collect()
+        let (local, mut ways) = (node?, Vec::new());
+        let id = local.id();
+        let entries = snapshot.peers.iter().zip(snapshot.roles());
+        let entries = entries.filter(|(peer, is)| is.role == Role::Own || id.is_some() && peer.id() == id);
+        for way in [&local].into_iter().chain(entries.map(|(peer, _)| peer)).filter_map(|node| direct(url, node)) {
+            if !ways.contains(&way) {
+                ways.push(way);
+            }
+        }
+        Some(Self { node: Some(local), is_own: true, ways })
+    }
+
+    /// Asks in one way, with the whole time of a request: nodes that hang may have used it up. Another daemon gets the session of
+    /// `context`.
+    pub(crate) async fn ask(&self, context: &Context, way: &Way) -> Result<Metrics, Failure> {
+        let context = context.with_new_deadline();
+        let metrics = match way {
+            Way::Direct(url) => ask_node(context, url).await?,
+            Way::Daemon(daemon) => ask_daemon(&context, daemon).await?,
+        };
+        // A host can have several nodes, also of different clusters.
+        match (self.node.as_ref().and_then(|node| node.id()), &metrics.node) {
+            (Some(wanted), Some(found)) if wanted != *found => {
+                let message = format!("these are the metrics of {:.64}, not of {}", escape(found), escape(&wanted));
+                Err(Failure::new(Reason::Decode, message))
+            }
+            _ => Ok(metrics),
+        }
+    }
+}
+
+fn direct(url: &AdminUrl, node: &Node) -> Option<Way> {
+    url.of_node(node.url()?.host_str()?).map(Way::Direct)
+}
+
+async fn ask_node(context: Context, url: &Url) -> Result<Metrics, Failure> {
+    // Nobody's session belongs there.
+    let caller = Caller { credentials: context.snapshot.for_metrics.clone(), ..Caller::default() };
+    let context = Context { caller: Arc::new(caller), ..context };
+    let mut reply = context.get(&Endpoint::from(url.clone()), url.path(), "", MAX_METRICS).await?;
+    let text = reply.body().await?;
+    let metrics = task::spawn_blocking(move || Metrics::read(&String::from_utf8_lossy(&text))).await;
+    let message = "these are not the metrics of a node; write the address in the node's flag --metricsAddress";
+    if metrics.node.is_some() { Ok(metrics) } else { Err(Failure::new(Reason::Decode, message)) }
+}
+
+async fn ask_daemon(context: &Context, daemon: &Endpoint) -> Result<Metrics, Failure> {
+    let mut reply = context.get(daemon, COUNTERS_PATH, "", MAX_METRICS).await?;
+    let json = reply.body().await?;
+    let read = task::spawn_blocking(move || {
+        // The parser's own message can quote what was sent.
+        let counters: Counters = serde_json::from_slice(&json).map_err(|_| "not the counters of a node".to_owned())?;
+        Metrics::try_from(counters).map_err(|error| error.to_string())
+    });
+    read.await.map_err(|message| Failure::new(Reason::Decode, message))
+}
+
+impl fmt::Display for Way {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Direct(url) => url.fmt(f),
+            Self::Daemon(daemon) => write!(f, "the daemon at {}", host_and_port(&daemon.url)),
+        }
+    }
 }

@@ -25,5 +25,5 @@ pub(crate) use hot_keys::{HOTKEYS_DISABLED, NO_SNAPSHOT, OwnHotKeys};
 pub(crate) use in_process::Local;
 pub use in_process::LocalSource;
 pub use matrix::{ClusterMatrix, NoMatrix, cluster_matrix};
-pub(crate) use metrics::ask_for_metrics;
-pub(crate) use node_matrix::{OwnMatrix, check_node};
+pub(crate) use metrics::{COUNTERS_PATH, MetricsSource, Way};
+pub(crate) use node_matrix::{KEYVIZ_DISABLED, OwnMatrix, check_node, lacks_labels};

@@ -5,6 +5,7 @@ use std::{borrow::Cow, mem, time::SystemTime};
 use async_std::task;
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::future::join_all;
 use jiff::Timestamp;
 
 use super::{MATRIX_PATH, MAX_ROWS, MatrixQuery, NodeQuery};
@@ -210,6 +211,45 @@ pub(crate) async fn check_node(context: &Context, node: &Node) -> Result<(), Fai
         ..EachMatrix::new(&MatrixQuery::default(), Step::Off, &context.snapshot)
     };
     context.ask_one(node, &question).await.map(drop)
+}
+
+/// The error code of a node that runs without `--keyvizEnabled`.
+pub(crate) const KEYVIZ_DISABLED: &str = "keyviz_disabled";
+
+/// Whether nodes have counted traffic lately, and none of it has a label. No interface says whether a node runs with
+/// `--keyvizLabelsEnabled`.
+pub(crate) async fn lacks_labels(context: &Context) -> bool {
+    /// Several windows, so that a pause of the clients does not matter. Milliseconds.
+    const LATELY_MS: i64 = 10 * 60_000;
+    /// More than one, because with labels, what nodes write for themselves has a row without one.
+    const ROWS: usize = 4;
+    let from_unix_ms = Some(context.snapshot.clock().now_ms().saturating_sub(LATELY_MS));
+    let question = Labels(NodeQuery { from_unix_ms, rows: ROWS, ..NodeQuery::ONE_ROW });
+    let nodes = context.snapshot.each_once();
+    let answers = join_all(nodes.iter().map(|node| context.ask_one(node, &question))).await;
+    let rows: Vec<bool> = answers.into_iter().flatten().flatten().collect();
+    !rows.is_empty() && !rows.contains(&true)
+}
+
+/// Asks for a matrix. The answer says for each row whether it has a label.
+struct Labels(NodeQuery);
+
+#[async_trait]
+impl Question for Labels {
+    type Answer = Vec<bool>;
+
+    fn path(&self) -> &'static str {
+        MATRIX_PATH
+    }
+
+    fn query(&self, _: &Node) -> String {
+        self.0.to_string()
+    }
+
+    async fn read(&self, reply: &mut Reply, context: &Context) -> Result<Vec<bool>, Failure> {
+        let matrix = read_matrix(self.0.series, reply, context).await?.matrix;
+        Ok(matrix.rows.iter().map(|row| row.meta.label.as_ref().is_some_and(|label| !label.is_empty())).collect())
+    }
 }
 
 /// The end of a larger answer is decoded and checked on another thread. Otherwise it could block other requests. Bytes.

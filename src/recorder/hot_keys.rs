@@ -3,7 +3,7 @@
 use std::{
     borrow::Cow,
     cmp::Reverse,
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{BTreeMap, HashMap},
     hash::{BuildHasher, BuildHasherDefault, DefaultHasher},
     sync::Arc,
 };
@@ -11,11 +11,12 @@ use std::{
 use base64::{Engine, prelude::BASE64_STANDARD};
 use futures_util::future::join_all;
 
+use super::sources::Sources;
 use crate::{
     elastickv::{self, Kind, Load},
     history::{Counted, History, HistoryError, Rows, Store, Wanted, other_keys},
     matrix::{HotKeysQuery, MAX_ROWS, RowMeta, RowName, Table},
-    nodes::{Caller, Context, TOLERANCE_MS},
+    nodes::{Caller, Context, Node, NodeReport, Snapshot, TOLERANCE_MS},
     questions::hot_keys::{NodeKeys, add_up, lists},
 };
 
@@ -35,6 +36,7 @@ pub(super) async fn record_hot_keys(
     context: &Context,
     caller: &Arc<Caller>,
     history: &Arc<History>,
+    sources: &Sources,
 ) -> Result<Option<String>, HistoryError> {
     let Some(step_ms) = history.run(|store| store.step_ms(Counted::Writes)).await? else { return Ok(None) };
     let now_ms = context.snapshot.clock().now_ms();
@@ -44,22 +46,25 @@ pub(super) async fn record_hot_keys(
         let query = HotKeysQuery { row, top: KEYS, times: None };
         (lists(context, caller, &query).await, query.row)
     });
-    let (mut found, mut error, mut answered) = (Vec::new(), None, HashSet::new());
+    let (mut found, mut error, mut reports) = (Vec::new(), None, Vec::new());
     for (answer, row) in join_all(asked).await {
         match answer {
             Ok((lists, block)) => {
-                answered.extend(block.nodes.into_iter().filter(|report| report.ok).map(|report| report.node));
+                reports.extend(block.nodes);
                 found.push((row, lists));
             }
-            Err(none) => error = none.error.map(|failure| failure.said.unwrap_or(failure.message)).or(error),
+            Err(none) => {
+                reports.extend(none.block.nodes);
+                error = none.error.map(|failure| failure.said.unwrap_or(failure.message)).or(error);
+            }
         }
     }
+    let nodes = answered(&context.snapshot, &reports, sources);
     let snapshots = found.iter().flat_map(|(_, lists)| lists).map(|list| list.snapshot_at.as_millisecond());
     // A clock can be far off.
     let snapshots = snapshots.map(|at| if at.abs_diff(now_ms) > TOLERANCE_MS.unsigned_abs() { now_ms } else { at });
     let Some(newest) = snapshots.max() else { return Ok(error) };
     let end = (newest + step_ms / 2).div_euclid(step_ms) * step_ms;
-    let snapshot = Arc::clone(&context.snapshot);
     history
         .run(move |store| {
             let times =
@@ -68,13 +73,23 @@ pub(super) async fn record_hot_keys(
                 // The nodes have no new window yet.
                 return Ok(());
             }
-            let mut nodes = snapshot.each_once();
-            nodes.retain(|node| answered.contains(&node.name));
             let nodes = store.recorded(Counted::Keys)?.numbers(&nodes);
             store.add(Counted::Keys, step_ms, &table(end, nodes, &found), &[])
         })
         .await?;
     Ok(None)
+}
+
+/// The nodes that have answered for at least one row. `sources` learns how it went with each.
+fn answered(snapshot: &Snapshot, reports: &[NodeReport], sources: &Sources) -> Vec<Arc<Node>> {
+    let mut nodes = snapshot.each_once();
+    nodes.retain(|node| {
+        let best = reports.iter().filter(|report| report.node == node.name).max_by_key(|report| report.ok);
+        let Some(NodeReport { ok, reason, error, .. }) = best else { return false };
+        sources.note_hot_keys(snapshot, node, reason.zip(error.as_deref()));
+        *ok
+    });
+    nodes
 }
 
 /// The rows with the most writes lately, without their sub-ranges. Windows in which all `nodes` have no writes are stored now:

@@ -6,6 +6,7 @@
 mod commands;
 mod hot_keys;
 mod ranges;
+mod sources;
 
 use std::{
     mem,
@@ -23,10 +24,12 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use surf::http::Method;
 
+pub(crate) use self::sources::{Cause, SourceKind, SourceState};
 use self::{
     commands::record_commands,
     hot_keys::record_hot_keys,
     ranges::{KnownWindows, NotRecorded, WINDOWS_AT_ONCE, due, record, step_to_record},
+    sources::Sources,
 };
 use crate::{
     config::{AuthMode, Record},
@@ -37,6 +40,7 @@ use crate::{
     query::{FINDINGS_PATH, FindingsAnswer, FindingsQuery, cluster_findings},
     replication::{HISTORY_PATH, Recorders, body, copy_hot_keys, copy_missed},
     session::Role,
+    text::listed,
 };
 
 /// The shortest pause between two recordings.
@@ -77,6 +81,8 @@ pub(crate) struct Recorder {
     compared: Mutex<Option<Instant>>,
     /// The requests that nodes have counted since they were asked before.
     commands: Mutex<Growth>,
+    /// Which nodes tell their metrics and their hot keys.
+    pub(crate) sources: Sources,
     /// There is a new window, and we have not looked for findings since.
     findings_due: AtomicBool,
     /// Another daemon had no findings the last time, so this one searches itself if that is still so.
@@ -481,7 +487,7 @@ impl Recorder {
         }
         let context = asking(own).await.ok()?;
         let caller = Arc::new(own.caller(Role::Full));
-        record_hot_keys(&context, &caller, history).await.unwrap_or_else(|error| Some(error.to_string()))
+        record_hot_keys(&context, &caller, history, &self.sources).await.unwrap_or_else(|error| Some(error.to_string()))
     }
 
     /// Records how often clients used each command, if nodes tell. Returns why a node did not answer.
@@ -489,11 +495,19 @@ impl Recorder {
         own.snapshot.additions.node_metrics_url.as_ref()?;
         match asking(own).await {
             Ok(context) => {
-                let recorded = record_commands(&context, history, &self.commands).await;
-                recorded.unwrap_or_else(|error| Some(error.to_string()))
+                let recorded = record_commands(&context, history, &self.sources, &self.commands).await;
+                recorded.err().map(|error| error.to_string()).or_else(|| self.why_metrics_lack(&own.snapshot))
             }
             Err(error) => Some(error.to_string()),
         }
+    }
+
+    fn why_metrics_lack(&self, snapshot: &Snapshot) -> Option<String> {
+        let mut lacking = self.sources.states(snapshot);
+        lacking.retain(|state| state.source == SourceKind::Metrics && !state.ok);
+        let names: Vec<_> = lacking.iter().map(|state| &state.node).collect();
+        let unasked = (!names.is_empty()).then(|| format!("this host can't reach the metrics of {}", listed(&names)));
+        lacking.into_iter().find_map(|state| state.error).or(unasked)
     }
 }
 

@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use super::picture::Picture;
 use crate::{
     findings::{
-        Curve, Effects, Finding, Kind, MAX_NAME, Severity, Traffic, cut, nouns, number, per_second, percent,
-        preposition, utc,
+        Curve, Effects, Finding, Kind, MAX_NAME, Severity, Traffic, cut, nouns, number, partial_during, per_second,
+        percent, preposition, utc,
     },
     history::{Event, Leader, NodeEventKind, UserNote},
     matrix::Series,
     merge::Merged,
-    node_metrics::Commands,
-    text::{date, escape, plural},
+    node_metrics::{Commands, Partial},
+    text::{date, escape, listed, plural},
 };
 
 /// How many windows tell a rate: one alone can be chance.
@@ -117,6 +117,8 @@ impl Story {
         let [before, now] = [finding.usual_rate, finding.rate].map(|rate| per_second(rate, finding.series));
         let ((writes, upper), name, share) = (nouns(finding.series), code(&finding.name), percent(finding.share));
         let leader = finding.leader.as_deref().map_or_else(|| "One node".into(), escape);
+        let partial = self.commands.as_ref().and_then(|commands| partial_during(commands, finding));
+        let on = plain(&Partial::on(partial.as_ref()));
         if self.returning.iter().any(|one| one.id() == finding.id()) {
             return format!("**{}**", escape(&finding.summary));
         }
@@ -143,10 +145,10 @@ impl Story {
                 let commands = "Redis `SET`, `HSET`, `INCR` and `MULTI`/`EXEC`";
                 format!("**{commands} {fail} on {name}**, because the Raft groups had different leaders.")
             }
-            Kind::HotReads => format!("**Reads: {name} rose from {before} to {now}, {share} of all reads.**"),
-            Kind::Errors => format!("**{share} of all {name} requests failed:** {now}, and {before} before."),
+            Kind::HotReads => format!("**Reads: {name} rose from {before} to {now}, {share} of all reads{on}.**"),
+            Kind::Errors => format!("**{share} of all {name} requests{on} failed:** {now}, and {before} before."),
             Kind::Slow => {
-                let clients = finding.leader.as_ref().map_or_else(String::new, |_| format!(" for clients of {leader}"));
+                let clients = finding.leader.as_ref().map_or(on, |_| format!(" for clients of {leader}"));
                 let (before, during, _) = curve.parts(finding);
                 let [before, now] = [before, during].map(|points| self.rate(Curve::median(points)));
                 format!("**{name} took {now} instead of {before}{clients}.**")
@@ -176,19 +178,22 @@ impl Story {
         let Some(commands) = &self.commands else {
             return "not known, because the metrics of the nodes were not recorded then.".to_owned();
         };
-        let Some(Effects { failing, slower, are_same }) = Effects::new(commands, &self.finding, usize::MAX) else {
+        let Some(Effects { failing, slower, are_same, partial }) = Effects::new(commands, &self.finding, usize::MAX)
+        else {
             return "not known, because too little is recorded of the time before it or of this time.".to_owned();
         };
         let failing = failing.iter();
         let failing = failing.map(|(command, share)| format!("{} of all {command} requests failed.", percent(*share)));
         let slower = slower.iter().map(|slower| format!("{}.", slower.sentence("took")));
         let all: Vec<_> = failing.chain(slower).take(5).collect();
-        match &all[..] {
+        let noticed = match &all[..] {
             [] if self.finding.kind == Kind::Drop => "not known, because there were too few requests.".to_owned(),
             [] if are_same => "nothing. No command failed more often or took longer than before.".to_owned(),
             [] => "little. No command failed much more often, or took twice as long as before.".to_owned(),
             _ => all.join(" "),
-        }
+        };
+        let Some(Partial { measured, missing }) = partial else { return noticed };
+        format!("on {}, {noticed} Not measured on {}.", plain(&listed(&measured)), plain(&listed(&missing)))
     }
 
     /// What happened, in the order of time.

@@ -176,7 +176,7 @@ fn errors_and_slow_commands_are_told_from_the_metrics() {
     ]);
     let traffic = Merged { column_unix_ms: commands.ends().to_vec(), ..writes(normal) };
     let mut findings = Vec::new();
-    add_commands(&mut findings, Some(&[]), &commands, false);
+    add_commands(&mut findings, Some(&[]), &commands, &[], false);
     let noticed = "**What clients noticed:** 33% of all GET requests failed. SET took 175 ms instead of 3.8 ms.";
     for (finding, what, scale) in [
         (&findings[0], "**33% of all `GET` requests failed:** 50/s, and 0/s before.", "150/s │"),

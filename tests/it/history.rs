@@ -8,6 +8,7 @@ mod days;
 mod faults;
 mod files;
 mod node;
+mod sources;
 
 use std::{fs, ops::Range, path::Path, thread, time::Duration};
 

@@ -34,11 +34,11 @@ pub(crate) fn keys(fill: u8) -> Keys {
 }
 
 /// A session that is valid now, signed with the key of this `fill`.
-fn session(fill: u8) -> String {
+pub(crate) fn session(fill: u8) -> String {
     keys(fill).mint(Timestamp::now().as_second(), Role::ReadOnly).0
 }
 
-fn write_key(path: &Path, fill: u8) {
+pub(crate) fn write_key(path: &Path, fill: u8) {
     fs::write(path, key_text(fill) + "\n").unwrap();
     fs::set_permissions(path, fs::Permissions::from_mode(0o600)).unwrap();
 }

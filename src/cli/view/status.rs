@@ -10,8 +10,8 @@ use crate::{
     config::{FoundBy, Pending, Source},
     daemon::{Counts, Hint, Mode, PeerView, Traffic, Trigger, Watching},
     nodes::{LastError, MemberSource, Position, Reach, Role},
-    recorder::{NodeMetrics, Recording},
-    text::escape,
+    recorder::{NodeMetrics, Recording, SourceKind, SourceState},
+    text::{escape, listed},
 };
 
 pub use crate::{daemon::Status, earlier::status::*};
@@ -92,6 +92,10 @@ pub fn problems(status: &Status) -> Vec<String> {
         add(!ok, format!("can't read the members of the cluster ({source})"));
     }
     add(running.history.error.is_some(), "nothing is recorded".to_owned());
+    for kind in SourceKind::ALL {
+        let failing = names(status.sources.iter().filter(|state| state.source == kind && state.needs_attention));
+        add(!failing.is_empty(), format!("can't read the {} of {}", kind.noun(), listed(&failing)));
+    }
     match &running.pending_restart[..] {
         [] => {}
         [one] => add(true, format!("{} waits for a restart", one.key)),
@@ -153,7 +157,9 @@ fn fields(status: &Status, now: Timestamp) -> Vec<(&'static str, String)> {
     fields.push(("watching", watching(running.watch.as_deref())));
     fields.push(("history", history(&running.history, now)));
     fields.extend(recorders(status).map(|text| ("recorded by", text)));
-    fields.push(("latency", latency(&running.history)));
+    fields.push(("latency", latency(status)));
+    fields.extend(source_errors(status, SourceKind::Metrics).map(|text| ("", text)));
+    fields.extend(source_errors(status, SourceKind::HotKeys).map(|text| ("hot keys", text)));
     fields.extend(running.membership.iter().map(|source| ("members", members(source, now))));
     fields.extend(unlisted(&status.unlisted).map(|text| ("", text)));
     fields
@@ -221,18 +227,45 @@ fn recorders(Status { running, .. }: &Status) -> Option<String> {
     })
 }
 
-/// Whether findings can say what is slow.
-fn latency(Recording { dir, node_metrics, .. }: &Recording) -> String {
-    let text = match (dir, node_metrics) {
-        (None, _) => "not known; set history.dir and node_metrics.url",
-        (_, NodeMetrics { is_set: false, .. }) => {
-            "not known; to learn which commands are slow and what clients read, start the nodes with --metricsAddress, \
-             and set node_metrics.url"
+/// Of which nodes findings can say what is slow.
+fn latency(Status { running, sources, .. }: &Status) -> String {
+    let Recording { dir, node_metrics, others, .. } = &running.history;
+    let all = || sources.iter().filter(|state| state.source == SourceKind::Metrics);
+    let (known, count) = (names(all().filter(|state| state.ok)), all().count());
+    match node_metrics {
+        _ if dir.is_none() && others.is_empty() && count == 0 => {
+            "not known; set history.dir and node_metrics.url".to_owned()
         }
-        (_, NodeMetrics { error: Some(error), .. }) => return format!("not known for all nodes: {error}"),
-        _ => "recorded for each command",
+        _ if dir.is_none() && others.is_empty() => "not known; set history.dir".to_owned(),
+        NodeMetrics { is_set: false, .. } if count == 0 => "not known; set node_metrics.url".to_owned(),
+        // An earlier daemon does not tell each node.
+        NodeMetrics { error: Some(error), .. } if count == 0 => format!("not known for all nodes: {error}"),
+        _ if count == 0 => "recorded for each command".to_owned(),
+        _ if known.is_empty() => "not known: no node tells its metrics".to_owned(),
+        _ if known.len() == count => format!("known for each command, from the metrics of {count} of {count} nodes"),
+        _ => format!("known only of {}, from the metrics of {} of {count} nodes", listed(&known), known.len()),
+    }
+}
+
+/// Why sources of this kind give nothing, those that need attention first. Hot keys that were never there get a hint instead.
+fn source_errors(status: &Status, kind: SourceKind) -> impl Iterator<Item = String> {
+    /// In a large cluster, the others mostly have the same error. `--json` has all.
+    const SHOWN: usize = 3;
+    let is_shown =
+        |state: &&SourceState| state.source == kind && (state.needs_attention || kind == SourceKind::Metrics);
+    let mut shown: Vec<_> = status.sources.iter().filter(is_shown).collect();
+    shown.sort_by_key(|state| !state.needs_attention);
+    let line = |state: &SourceState| {
+        let fails = if state.needs_attention { " FAILS" } else { "" };
+        Some(format!("{}{fails}: {}", state.node, state.error.as_ref()?))
     };
-    text.to_owned()
+    shown.into_iter().filter_map(line).take(SHOWN)
+}
+
+fn names<'a>(states: impl Iterator<Item = &'a SourceState>) -> Vec<&'a str> {
+    let mut names: Vec<_> = states.map(|state| state.node.as_str()).collect();
+    names.sort_unstable();
+    names
 }
 
 /// `3 by raft 10.0.0.1:50051, 5s ago: n1, n2, n3`. DNS knows no ids, so it has addresses.

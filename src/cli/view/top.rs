@@ -12,7 +12,7 @@ use crate::{
     findings::{Advice, Returning},
     matrix::sum,
     query::{Findings, Restarts},
-    text::escape,
+    text::{escape, listed},
 };
 
 /// Everything that one picture needs.
@@ -56,6 +56,8 @@ pub fn lines(look: &Look, problem: Option<&str>, width: usize, height: usize, no
 pub(crate) struct Extras {
     /// How long clients wait for each command, in milliseconds.
     pub(crate) times: Vec<(String, f64)>,
+    /// The nodes on which these times were measured. `None`: on all.
+    pub(crate) times_of: Option<Vec<String>>,
     /// What comes each day or each week.
     pub(crate) returning: Vec<Returning>,
     pub(crate) restarts: Option<Restarts>,
@@ -64,7 +66,7 @@ pub(crate) struct Extras {
 /// The same as [`lines`], with more.
 pub(crate) fn lines_with(
     look: &Look,
-    Extras { times, returning, restarts }: &Extras,
+    Extras { times, times_of, returning, restarts }: &Extras,
     problem: Option<&str>,
     (width, height): (usize, usize),
     now: Timestamp,
@@ -72,7 +74,9 @@ pub(crate) fn lines_with(
     let mut lines = vec![(Style::Title, fit(&headline(&look.matrix), width))];
     if !times.is_empty() {
         let times: Vec<_> = times.iter().map(|(command, ms)| format!("{} {ms:.1} ms", escape(command))).collect();
-        lines.push((Style::Hint, format!("Clients wait: {}", times.join(" · "))));
+        let whose =
+            times_of.as_ref().map_or_else(String::new, |nodes| format!(" of {} (others not known)", listed(nodes)));
+        lines.push((Style::Hint, format!("Clients{whose} wait: {}", times.join(" · "))));
     }
     lines.extend(problem.into_iter().flat_map(str::lines).map(|line| (Style::Warning, escape(line).into_owned())));
     let missing = look.matrix.fanout.iter().flat_map(missing_nodes);

@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    net::TcpListener,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -18,14 +19,19 @@ use crate::{
     support::eventually,
 };
 
-const COMMANDS_PATH: &str = "/admin/api/v1/keyviz/commands";
+pub(super) const COMMANDS_PATH: &str = "/admin/api/v1/keyviz/commands";
 
 /// The metrics of a node that gets 50 more `SET`s each time when somebody asks.
 fn metrics_of(id: &str) -> Stub {
-    let stub = Stub::with_script(id, Vec::new());
+    metrics_at("127.0.0.1:0", id, Some("canary"))
+}
+
+/// The same at this address. It wants this token, if there is one.
+pub(super) fn metrics_at(address: &str, id: &str, token: Option<&'static str>) -> Stub {
+    let stub = Stub::on_listener(TcpListener::bind(address).unwrap(), id, Vec::new());
     let (id, asked) = (id.to_owned(), Arc::new(AtomicU64::new(0)));
     stub.answer_with("/metrics", move |request| {
-        if request.header("Authorization") != Some("Bearer canary") {
+        if token.is_some_and(|token| request.header("Authorization") != Some(&format!("Bearer {token}"))) {
             return response("401 Unauthorized", "");
         }
         let count = asked.fetch_add(50, Ordering::SeqCst);

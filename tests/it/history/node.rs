@@ -56,7 +56,7 @@ impl Node {
         Self::on(listener.unwrap(), id)
     }
 
-    fn on(listener: TcpListener, id: &str) -> Self {
+    pub(super) fn on(listener: TcpListener, id: &str) -> Self {
         let memory = Arc::<Mutex<Memory>>::default();
         let stub = Stub::on_listener(listener, id, Vec::new());
         stub.answer_with(MATRIX_PATH, {
