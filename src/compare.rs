@@ -25,8 +25,8 @@ use crate::{
         keep_hottest, sum, to_f64,
     },
     node_metrics::Commands,
-    nodes::{Answers, Context, LATEST_MS, Memory},
-    query::{NotReserved, about_history, reserve},
+    nodes::{Answers, Context, FanoutBlock, LATEST_MS, Memory},
+    query::{Coverage, Made, NotReserved, about_history, reserve, who_answers},
     words::words,
 };
 
@@ -128,7 +128,7 @@ pub(crate) async fn comparison(
     may_see_keys: bool,
 ) -> Result<Vec<Bytes>, NotReserved> {
     let series = query.matrix.series;
-    let mut changes = Vec::new();
+    let (mut changes, fanout) = (Vec::new(), who_answers(context, query.matrix.to_unix_ms).await);
     // One after the other, because each needs much memory.
     if may_see_keys && series == Series::Writes {
         let (pair, _memory) = read(context, history, &query, Counted::Keys).await?;
@@ -136,9 +136,11 @@ pub(crate) async fn comparison(
     }
     if matches!(series, Series::Reads | Series::Writes) {
         let (pair, _memory) = read(context, history, &query, Counted::Commands).await?;
-        changes.extend(task::spawn_blocking(move || pair.changes_of_tables(series)).await);
+        let members = pair.coverage(context, &query, &fanout).each_ref().map(Coverage::members);
+        changes.extend(task::spawn_blocking(move || pair.changes_of_tables(series, members)).await);
     }
     let (pair, [memory, _more_memory]) = read(context, history, &query, series.into()).await?;
+    let pair = Pair { coverage: pair.coverage(context, &query, &fanout), fanout, ..pair };
     let (_core, another) = (context.snapshot.limits.core().await, context.snapshot.limits.free_core());
     let threads = 1 + usize::from(another.is_some());
     let json = task::spawn_blocking(move || pair.encode(&query.matrix, changes, threads));
@@ -198,6 +200,10 @@ struct Pair {
     rows: Vec<PairRow>,
     /// The columns of each table that are compared.
     columns: [Vec<usize>; 2],
+    /// The nodes that are in each table.
+    coverage: [Coverage; 2],
+    /// The nodes that answer now.
+    fanout: FanoutBlock,
 }
 
 struct PairRow {
@@ -257,11 +263,28 @@ impl Pair {
                 rows[place].places[side] = Some(row);
             }
         }
-        let pair = Self { step_ms, shift_ms, rows: Vec::new(), columns, answers };
+        let (coverage, fanout) = (Default::default(), Answers::<()>::nobody().into_block());
+        let pair = Self { step_ms, shift_ms, rows: Vec::new(), columns, answers, coverage, fanout };
         for row in &mut rows {
             row.rates = pair.rates([0, 1].map(|side| pair.counts(row, side)));
         }
         Self { rows, ..pair }
+    }
+
+    /// The nodes at both times. `fanout` has those that answer now.
+    fn coverage(&self, context: &Context, query: &ComparisonQuery, fanout: &FanoutBlock) -> [Coverage; 2] {
+        let ([now, before], snapshot) = (&self.answers, &context.snapshot);
+        let nobody = Answers::<()>::nobody().into_block();
+        [
+            Coverage::new(now, Made::Recorded, snapshot, fanout, query.matrix.to_unix_ms),
+            Coverage::new(
+                before,
+                Made::Recorded,
+                snapshot,
+                &nobody,
+                Some(before.table.ends.last().copied().unwrap_or_default()),
+            ),
+        ]
     }
 
     fn counts(&self, row: &PairRow, side: usize) -> Option<&[u64]> {
@@ -379,16 +402,16 @@ impl Pair {
         to_f64(sum(self.columns[side].iter().map(count))) / self.seconds()[side].max(1.0)
     }
 
-    /// The metrics of nodes tell how often clients asked for each table.
-    fn changes_of_tables(mut self, series: Series) -> Vec<Ranked> {
+    /// The metrics of nodes tell how often clients asked for each table. `members` says how many nodes there were at each time.
+    fn changes_of_tables(mut self, series: Series, members: [usize; 2]) -> Vec<Ranked> {
         let commands =
             self.answers.each_mut().map(|answer| Commands::new(std::mem::take(&mut answer.table), self.step_ms));
-        // A node that did not tell its requests may have had some.
+        // Only the leader counts the requests to a table, and it can be any node that did not tell its requests.
         let nodes = commands.each_ref().map(Commands::column_nodes);
-        let all = nodes.each_ref().map(|nodes| nodes.iter().max().copied().unwrap_or_default());
+        let has_all = |side: usize, column: usize| nodes[side][column] as usize >= members[side];
         let [now, before] = &self.columns;
         let both = now.iter().zip(before).map(|(&now, &before)| (now, before));
-        let both = both.filter(|&(now, before)| [nodes[0][now], nodes[1][before]] == all);
+        let both = both.filter(|&(now, before)| has_all(0, now) && has_all(1, before));
         self.columns = both.unzip::<_, _, Vec<_>, Vec<_>>().into();
         let rates = |is_wanted: &dyn Fn(&Requests) -> bool| {
             let is_wanted =
@@ -420,7 +443,7 @@ impl Pair {
             extras: Extras {
                 generated_at: &Timestamp::now().to_string(),
                 identity: query.identity,
-                fanout: &serde_json::to_vec(&Answers::<()>::nobody().into_block()).unwrap_or_default(),
+                fanout: &serde_json::to_vec(&self.fanout).unwrap_or_default(),
                 more: "",
             },
         };
@@ -458,12 +481,14 @@ impl Pair {
         });
         let [rate, rate_before] = self.total().map(|rate| Some(rate).filter(|_| self.is_known()));
         let more = [
+            ("coverage_before", json!(self.coverage[1])),
             ("shift_ms", json!(self.shift_ms)),
             ("rate", json!(rate)),
             ("rate_before", json!(rate_before)),
             ("changes", json!(arranged(changes))),
         ];
-        let more = about_history(now) + &more.map(|(name, value)| format!(",\"{name}\":{value}")).concat();
+        let more =
+            about_history(now, &self.coverage[0]) + &more.map(|(name, value)| format!(",\"{name}\":{value}")).concat();
         let (start, mut end) = (frame.start(0, true), frame.start(0, false));
         Frame { extras: Extras { more: &more, ..frame.extras }, ..frame }.end(&mut end);
         [start.0].into_iter().chain(parts).chain([end.0]).collect()
@@ -724,7 +749,8 @@ mod tests {
         let wanted = query.wanted(Counted::Writes, START + 2 * DAY_MS);
         let show = || {
             let answer = history.store().answer(&wanted[0], Rows::Hottest(MAX_ROWS), &mut ()).unwrap();
-            crate::query::encode(&answer, &query.matrix, &Answers::<()>::nobody().into_block()).len()
+            crate::query::encode(&answer, &query.matrix, &Answers::<()>::nobody().into_block(), &Coverage::default())
+                .len()
         };
         let compare = || {
             let pair = Pair::new(answers(&mut history.store(), wanted, MAX_ROWS).unwrap(), Counted::Writes, DAY_MS);

@@ -92,6 +92,8 @@ struct Answer {
     rows: Vec<Row>,
     rows_dropped: usize,
     fanout: Box<RawValue>,
+    /// `None` if the daemon had no history, or was older.
+    coverage: Option<Box<RawValue>>,
 }
 
 #[derive(Deserialize)]
@@ -164,15 +166,16 @@ impl Saved {
     }
 
     fn encode(&self, query: &MatrixQuery) -> Vec<u8> {
-        let Answer { series, generated_at, step_ms, column_nodes, rows_dropped, fanout, .. } = &self.answer;
+        let Answer { series, generated_at, step_ms, column_nodes, rows_dropped, fanout, coverage, .. } = &self.answer;
         let from = query.from_unix_ms.map_or(0, |from| self.table.ends.partition_point(|end| *end < from));
         let to = query.to_unix_ms.map_or(self.table.ends.len(), |to| self.table.ends.partition_point(|end| *end < to));
         let columns = from..to.max(from);
+        let coverage = coverage.as_ref().map_or_else(String::new, |coverage| format!(",\"coverage\":{coverage}"));
         let extras = Extras {
             generated_at,
             identity: query.identity,
             fanout: fanout.get().as_bytes(),
-            more: if query.by_key { ",\"approximate\":true" } else { "" },
+            more: &(coverage + if query.by_key { ",\"approximate\":true" } else { "" }),
         };
         let frame = Frame {
             series: *series,

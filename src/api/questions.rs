@@ -18,7 +18,7 @@ use crate::{
     node_metrics::Counters,
     nodes::{Answers, AskedFor, Caller, Context, Failure, Question, Snapshot},
     query::{
-        CellQuery, FindingsAnswer, FindingsQuery, NoCell, cluster_cell, cluster_findings, commands_answer,
+        CellQuery, Coverage, FindingsAnswer, FindingsQuery, NoCell, cluster_cell, cluster_findings, commands_answer,
         recorded_hot_keys, recorded_keys,
     },
     questions::{
@@ -198,6 +198,9 @@ pub(super) async fn hot_keys_of_row(access: Access, query: String) -> Result<Res
         /// How long the nodes' windows are. Left out if it is not known yet, or not the same on all nodes.
         #[serde(skip_serializing_if = "Option::is_none")]
         step_ms: Option<i64>,
+        /// Only for keys from the history.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        coverage: Option<Coverage>,
     }
 
     let caller = access.full_caller()?;
@@ -210,14 +213,15 @@ pub(super) async fn hot_keys_of_row(access: Access, query: String) -> Result<Res
         let (context, history) = recorded_for(&access).await?;
         let keys = recorded_hot_keys(&context, &history, query).await;
         let keys = keys.map_err(|why| ApiError::not_reserved(&context.snapshot, &why))?;
-        return keys.map(|keys| serialized(&keys)).ok_or_else(|| no_recorded_keys(&access));
+        let (keys, coverage) = keys.ok_or_else(|| no_recorded_keys(&access))?;
+        return Ok(serialized(&WithStep { keys, step_ms: None, coverage: Some(coverage) }));
     }
     // Everything but the hot keys is asked for with a session that may only read.
     let context = context(&access).await?;
     let keys = hot_keys(&context, &Arc::new(caller), query).await?;
     let mut steps = context.snapshot.all().filter_map(|node| node.state.get().own_step_ms);
     let step_ms = steps.next().filter(|first| steps.all(|step| step == *first));
-    let json = serde_json::to_vec(&WithStep { keys, step_ms }).unwrap_or_default();
+    let json = serde_json::to_vec(&WithStep { keys, step_ms, coverage: None }).unwrap_or_default();
     Ok(in_parts(context.permit.memory().hold(vec![json.into()])))
 }
 

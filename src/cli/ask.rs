@@ -37,7 +37,7 @@ use crate::{
     incident::Incident,
     matrix::Series,
     nodes::{Caller, Context, Credentials, FanoutBlock, NodeReport, Nodes, Reason, Warning},
-    query::{FINDINGS_PATH, FindingsAnswer},
+    query::{Coverage, FINDINGS_PATH, FindingsAnswer},
     questions::{CLUSTER_PATH, ClusterMatrix, MATRIX_PATH, MatrixQuery, NoMatrix, NodeQuery, cluster_matrix},
     session::Role,
     text::escape,
@@ -62,10 +62,10 @@ pub(super) fn query(args: &QueryArgs, config: Option<&Path>) -> Result {
     if status != StatusCode::Ok {
         return Err(client.refused(status, &body));
     }
-    let answer = Answer::parse(&body).map_err(failed)?;
+    let (answer, coverage) = (Answer::parse(&body).map_err(failed)?, Coverage::in_answer(&body));
     if matches!(args.format, Format::Csv | Format::Json) {
         // The output is only data. So print to standard error if something is missing.
-        for warning in view::warnings(&answer) {
+        for warning in view::warnings_with(&answer, &coverage) {
             print_message(Level::Warn, &warning);
         }
     }
@@ -73,12 +73,12 @@ pub(super) fn query(args: &QueryArgs, config: Option<&Path>) -> Result {
     match args.format {
         Format::Json => {}
         Format::Csv => view::csv::render(&answer, &mut out)?,
-        Format::Heatmap => view::heatmap::render(&answer, &picture_options(), &mut out)?,
+        Format::Heatmap => view::heatmap::render_with(&answer, &coverage, &picture_options(), &mut out)?,
         Format::Table => {
             let other = view::table::Options::default();
             let width = if is_terminal { width(other.width) } else { other.width };
             let options = view::table::Options { width, ..other };
-            view::table::render(&answer, &leaders(&client, &answer), &options, &mut out)?;
+            view::table::render_with(&answer, &coverage, &leaders(&client, &answer), &options, &mut out)?;
         }
     }
     out.flush()?;
@@ -126,10 +126,24 @@ fn print_findings(args: &FindingsArgs, config: Option<&Path>) -> Result {
     } else {
         let (is_terminal, is_past) = (io::stdout().is_terminal(), to_unix_ms.is_some());
         let options = view::findings::Options { width: width(100).into(), now, is_terminal, is_past };
+        // Like the findings, the least important thing comes first in a terminal, and last in a file.
+        let nodes =
+            nodes_in(&client, (from_unix_ms, to_unix_ms)).map(|text| text::wrap(&text, options.width).join("\n"));
+        nodes.iter().filter(|_| is_terminal).try_for_each(|nodes| writeln!(out, "{nodes}\n"))?;
         view::findings::render_with(&answer, &options, &mut out)?;
+        nodes.iter().filter(|_| !is_terminal).try_for_each(|nodes| writeln!(out, "\n{nodes}"))?;
     }
     out.flush()?;
     Ok(if answer.unusual.findings.iter().any(Finding::is_urgent) { FAILED } else { 0 })
+}
+
+/// How many nodes are in the counts of this time, and which are missing, in sentences. `None` if the daemon does not tell.
+fn nodes_in(client: &Client, (from_unix_ms, to_unix_ms): (Option<i64>, Option<i64>)) -> Option<String> {
+    let query = NodeQuery { series: Series::Writes, from_unix_ms, to_unix_ms, rows: 1 };
+    let body = client.get_ok(MATRIX_PATH, &query.to_string()).ok()?;
+    let coverage = Coverage::in_answer(&body).or_asked(&Answer::parse(&body).ok()?.fanout?);
+    let sentences = [format!("Counted on {}", coverage.count()?)].into_iter().chain(coverage.missing(text::instant));
+    Some(sentences.collect::<Vec<_>>().join(". ") + ".")
 }
 
 /// Fails if nothing is known about this time.
@@ -168,7 +182,7 @@ pub(super) fn export(args: &ExportArgs, config: Option<&Path>) -> Result {
     let mut warnings = BTreeSet::new();
     for series in Series::ALL {
         let matrix = incident.matrix(&MatrixQuery { series, ..MatrixQuery::default() }).unwrap_or_default();
-        warnings.extend(view::warnings(&Answer::parse(&matrix).map_err(failed)?));
+        warnings.extend(view::warnings_with(&Answer::parse(&matrix).map_err(failed)?, &Coverage::in_answer(&matrix)));
     }
     for warning in warnings {
         print_message(Level::Warn, &warning);

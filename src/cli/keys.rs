@@ -29,6 +29,7 @@ use crate::{
     elastickv,
     findings::place_of,
     matrix::{Series, sum},
+    query::Coverage,
     questions::{HOT_KEYS_PATH, HotKeys, MATRIX_PATH, MAX_ROWS, NodeQuery, RowName, UserKey},
     session::Role,
     text::{self, escape},
@@ -128,11 +129,14 @@ impl Lists<'_> {
             #[serde(flatten)]
             hot_keys: HotKeys,
             step_ms: Option<i64>,
+            #[serde(default)]
+            coverage: Coverage,
         }
         let mut query = form_urlencoded::Serializer::new(time::query(self.times));
         let query = query.append_pair("bucket_id", row).append_pair("top", &top.to_string()).finish();
         let body = serde_json::from_slice(&self.client.get_ok(HOT_KEYS_PATH, &query)?);
-        let Body { hot_keys, step_ms } = body.map_err(|error| failed(format!("not a list of hot keys: {error}")))?;
+        let Body { hot_keys, step_ms, coverage } =
+            body.map_err(|error| failed(format!("not a list of hot keys: {error}")))?;
         let ms = step_ms.filter(|ms| *ms > 0);
         let until = hot_keys.snapshot_at.strftime("%H:%M:%S UTC");
         let times = match (self.times, ms) {
@@ -142,7 +146,7 @@ impl Lists<'_> {
             ((None, Some(to)), _) => format!("the time until {}", moment(to)),
             ((Some(from), Some(to)), _) => format!("{} to {}", moment(from), moment(to)),
         };
-        Ok(List::new(row, hot_keys, times, ms))
+        Ok(List { coverage, ..List::new(row, hot_keys, times, ms) })
     }
 
     /// The lists of all rows that have one. Fails only if none has.

@@ -18,7 +18,7 @@ use super::{
     codec::{self, Packed},
     file::{COLUMNS_PER_PART, Counted, HistoryError, Store, Stored},
     keys::KeyCounts,
-    nodes::{Event, Leader, Recorded},
+    nodes::{Event, Leader, Recorded, Roster},
 };
 use crate::{
     matrix::{MAX_ROWS, Matrix, Sum, Table},
@@ -130,6 +130,8 @@ pub(crate) struct Answer {
     pub(crate) events: Vec<Event>,
     /// The leaders of the answer's Raft groups, as far as they are known.
     pub(crate) leaders: Vec<Leader>,
+    /// Which nodes the numbers in the table stand for.
+    pub(crate) roster: Roster,
 }
 
 /// The rows that were chosen.
@@ -155,9 +157,9 @@ impl Store {
         let is_matrix = !matches!(wanted.counted, Counted::Keys | Counted::Commands);
         let recorded = self.recorded(if is_matrix { wanted.counted } else { Counted::Writes })?;
         let wanted = &self.with_end(wanted.possible(), live, &recorded)?;
-        let parts = self.parts_of(wanted)?;
+        let (parts, roster) = (self.parts_of(wanted)?, self.roster(recorded.clone())?);
         let Some((step_ms, columns)) = columns(wanted, &parts, live, &recorded) else {
-            return Ok(Answer { oldest, ..Answer::default() });
+            return Ok(Answer { oldest, roster, ..Answer::default() });
         };
         let mut sum = Sum::new(step_ms, *columns.start(), *columns.end());
         // The first column begins one step before its end.
@@ -197,6 +199,7 @@ impl Store {
             from_file,
             events: self.events(times)?,
             leaders: leaders.collect::<Result<_, _>>()?,
+            roster,
             table,
         })
     }

@@ -99,6 +99,43 @@ impl Recorded {
     }
 }
 
+/// The nodes in the file, and when each was a member of the cluster.
+#[derive(Debug, Default)]
+pub(crate) struct Roster {
+    recorded: Recorded,
+    /// The numbers of those that are no members any more.
+    former: Vec<u32>,
+    /// When nodes joined and left, the oldest first.
+    changes: Vec<Event>,
+}
+
+impl Roster {
+    /// The number and the name of each node: its id, or its address if it has none.
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = (u32, &str)> {
+        self.recorded.0.iter().map(|node| (node.number, node.node_id.as_deref().unwrap_or(&node.address)))
+    }
+
+    /// `None` if nothing was ever stored of `node`.
+    pub(crate) fn number_of(&self, node: &Node) -> Option<u32> {
+        Some(self.recorded.find(node)?.number)
+    }
+
+    /// Tells for any time, Unix milliseconds, whether the node with this number was a member then. `None` if it has no id: then
+    /// nobody has noted when it joined or left.
+    pub(crate) fn membership(&self, number: u32) -> Option<impl Fn(i64) -> bool> {
+        let id = self.recorded.0.iter().find(|node| node.number == number)?.node_id.as_ref()?;
+        let changes: Vec<_> = self.changes.iter().filter(|event| event.node == *id).collect();
+        let at_first =
+            changes.first().map_or(!self.former.contains(&number), |first| first.what == NodeEventKind::Left);
+        Some(move |at| {
+            changes
+                .iter()
+                .rfind(|event| event.unix_ms <= at)
+                .map_or(at_first, |last| last.what == NodeEventKind::Joined)
+        })
+    }
+}
+
 /// Whether `node` has told its id, or that it has none.
 fn has_told_id(node: &Node) -> bool {
     node.id().is_some() || node.state.get().identity.is_settled()
@@ -120,6 +157,20 @@ impl Store {
             }))
         })?;
         Ok(events.filter_map(Result::transpose).collect::<Result<_, _>>()?)
+    }
+
+    /// Who was a member when. `recorded` has the nodes.
+    pub(super) fn roster(&self, recorded: Recorded) -> Result<Roster, HistoryError> {
+        let mut former = self.db.prepare_cached("SELECT id FROM node WHERE NOT is_member")?;
+        let former = former.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
+        let mut select = self.db.prepare_cached(
+            "SELECT unix_ms, node, event = 'left' FROM event WHERE event IN ('joined', 'left') ORDER BY unix_ms, rowid",
+        )?;
+        let changes = select.query_map([], |row| {
+            let what = if row.get(2)? { NodeEventKind::Left } else { NodeEventKind::Joined };
+            Ok(Event { unix_ms: row.get(0)?, node: row.get(1)?, what })
+        })?;
+        Ok(Roster { recorded, former, changes: changes.collect::<Result<_, _>>()? })
     }
 
     /// Who led this Raft group in this term, if that is known.

@@ -198,7 +198,7 @@ impl Cluster {
 }
 
 /// A node with this number, which has told its id.
-pub(super) fn member(number: u32) -> Arc<Node> {
+pub(crate) fn member(number: u32) -> Arc<Node> {
     let node = node(&format!("10.0.0.{number}:8080"));
     node.state.update(|known| known.identity = Identity::Known(format!("n{number}")));
     node

@@ -11,6 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize, de};
 
 use super::{
     commands::recorded_commands,
+    coverage::{Coverage, Made},
     matrix::{Asked, NoRecorded, read, recorded_answer, reserve},
     returning,
 };
@@ -254,6 +255,8 @@ pub(crate) struct Looked {
     pub(crate) leaders: Vec<Leader>,
     /// What happened to nodes in this time.
     pub(crate) events: Vec<Event>,
+    /// Which nodes are in the matrix.
+    pub(crate) coverage: Coverage,
     /// Reserved for all of this.
     pub(crate) _memory: Memory,
 }
@@ -361,10 +364,11 @@ pub(crate) async fn look(
                 return Err(NoMatrix { refused: None, block, failure: None });
             }
             Ok((answer, block, memory)) => {
+                let coverage = Coverage::new(&answer, Made::WithNodes, &context.snapshot, &block, query.to_unix_ms);
                 let history::Answer { table, step_ms, leaders, events, .. } = answer;
                 let merged = context.compute(move || table.to_merged(query.series, step_ms, query.rows)).await;
                 let (complete, missing_nodes) = (block.complete, missing_nodes(&block));
-                return Ok(Looked { merged, complete, missing_nodes, leaders, events, _memory: memory });
+                return Ok(Looked { merged, complete, missing_nodes, leaders, events, coverage, _memory: memory });
             }
             Err(NoRecorded::NoMatrix(none)) => return Err(none),
             Err(NoRecorded::History(error)) => log::error!("{error}"),
@@ -378,8 +382,9 @@ pub(crate) async fn look(
         }
     };
     let (complete, missing_nodes) = (matrix.block.complete, missing_nodes(&matrix.block));
+    let coverage = Coverage::default().or_asked(&matrix.block);
     let merged = context.compute(move || matrix.merge.to_merged()).await;
-    Ok(Looked { merged, complete, missing_nodes, leaders: Vec::new(), events: Vec::new(), _memory: memory })
+    Ok(Looked { merged, complete, missing_nodes, leaders: Vec::new(), events: Vec::new(), coverage, _memory: memory })
 }
 
 fn missing_nodes(block: &FanoutBlock) -> BTreeSet<String> {

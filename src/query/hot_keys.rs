@@ -5,7 +5,10 @@ use std::{cmp::Reverse, sync::Arc};
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::matrix::{NotReserved, encode, read};
+use super::{
+    coverage::{Coverage, Made, who_answers},
+    matrix::{NotReserved, encode, read},
+};
 use crate::{
     elastickv,
     history::{Counted, History, is_key},
@@ -23,22 +26,27 @@ pub(crate) async fn recorded_keys(
     with_others: bool,
 ) -> Result<Option<Vec<Bytes>>, NotReserved> {
     let times = (query.from_unix_ms, query.to_unix_ms);
+    // Those rows are for another daemon, which knows itself who answers.
+    let block =
+        if with_others { Answers::<()>::nobody().into_block() } else { who_answers(context, query.to_unix_ms).await };
+    let snapshot = Arc::clone(&context.snapshot);
     let (mut answer, memory) = read(context, history, Counted::Keys, times, (MAX_ROWS, 8)).await?;
     let json = context.compute(move || {
         answer.table = answer.table.with_rows(|meta| with_others || is_key(meta));
         // Times without writes are known, too.
         let is_recorded = !answer.table.ends.is_empty();
-        is_recorded.then(|| encode(&answer, &query, &Answers::<()>::nobody().into_block()))
+        let coverage = Coverage::new(&answer, Made::Keys, &snapshot, &block, query.to_unix_ms);
+        is_recorded.then(|| encode(&answer, &query, &block, &coverage))
     });
     Ok(json.await.map(|json| memory.hold(vec![json.into()])))
 }
 
-/// The hot keys of a row in a time range, from the history. `None` if nothing is recorded there.
+/// The hot keys of a row in a time range, from the history, and the nodes that have counted them. `None` if nothing is recorded there.
 pub(crate) async fn recorded_hot_keys(
     context: &Context,
     history: &Arc<History>,
     query: HotKeysQuery,
-) -> Result<Option<HotKeys>, NotReserved> {
+) -> Result<Option<(HotKeys, Coverage)>, NotReserved> {
     let times = query.times.unwrap_or_default();
     let (answer, _memory) = read(context, history, Counted::Keys, times, (MAX_ROWS, 8)).await?;
     let range = if query.row.counts_its_range() {
@@ -47,7 +55,13 @@ pub(crate) async fn recorded_hot_keys(
     } else {
         None
     };
-    Ok(context.compute(move || hot_keys_of_row(&query, &answer.table, range.as_ref())).await)
+    let snapshot = Arc::clone(&context.snapshot);
+    let found = context.compute(move || {
+        let keys = hot_keys_of_row(&query, &answer.table, range.as_ref())?;
+        let coverage = Coverage::new(&answer, Made::Keys, &snapshot, &keys.fanout, times.1);
+        Some((keys, coverage))
+    });
+    Ok(found.await)
 }
 
 /// `range` is that of the row, if only the keys in it are wanted.

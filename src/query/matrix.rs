@@ -6,6 +6,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use serde_json::json;
 
+use super::coverage::{Coverage, Made};
 use crate::{
     config::Step,
     history::{self, BYTES_PER_CELL, Counted, History, HistoryError, Live, MAX_STEP_MS, Recorded, Rows, TIMES, Wanted},
@@ -64,7 +65,12 @@ pub(crate) async fn recorded_matrix(
     query: MatrixQuery,
 ) -> Result<(Vec<Bytes>, FanoutBlock), NoRecorded> {
     let (answer, block, memory) = recorded_answer(context, history, query, Asked::All).await?;
-    let (json, block) = context.compute(move || (encode(&answer, &query, &block), block)).await;
+    let snapshot = Arc::clone(&context.snapshot);
+    let encoded = context.compute(move || {
+        let coverage = Coverage::new(&answer, Made::WithNodes, &snapshot, &block, query.to_unix_ms);
+        (encode(&answer, &query, &block, &coverage), block)
+    });
+    let (json, block) = encoded.await;
     Ok((memory.hold(vec![json.into()]), block))
 }
 
@@ -242,23 +248,28 @@ fn nodes_to_ask(context: &Context, recorded: &Recorded, to_unix_ms: Option<i64>,
 }
 
 /// What an answer says about the history: its last fields, as JSON.
-pub(crate) fn about_history(answer: &history::Answer) -> String {
+pub(crate) fn about_history(answer: &history::Answer, coverage: &Coverage) -> String {
     let history = json!({
         "from_unix_ms": answer.oldest,
         "columns": answer.from_file,
         "events": answer.events,
         "leaders": answer.leaders,
     });
-    format!(",\"history\":{history}")
+    format!(",\"history\":{history},\"coverage\":{}", json!(coverage))
 }
 
 /// The answer as JSON.
-pub(crate) fn encode(answer: &history::Answer, query: &MatrixQuery, block: &FanoutBlock) -> Vec<u8> {
+pub(crate) fn encode(
+    answer: &history::Answer,
+    query: &MatrixQuery,
+    block: &FanoutBlock,
+    coverage: &Coverage,
+) -> Vec<u8> {
     let extras = Extras {
         generated_at: &Timestamp::now().to_string(),
         identity: query.identity,
         fanout: &serde_json::to_vec(block).unwrap_or_default(),
-        more: &(about_history(answer) + if query.by_key { ",\"approximate\":true" } else { "" }),
+        more: &(about_history(answer, coverage) + if query.by_key { ",\"approximate\":true" } else { "" }),
     };
     let (table, step_ms, rows_dropped) = (&answer.table, answer.step_ms, answer.rows_dropped);
     let (column_unix_ms, column_nodes) = (&table.ends, table.column_nodes());

@@ -2,6 +2,7 @@
 
 mod cell;
 mod commands;
+mod coverage;
 mod findings;
 mod hot_keys;
 mod matrix;
@@ -11,6 +12,7 @@ pub use cell::{CELL_PATH, CellQuery};
 pub(crate) use cell::{NoCell, cluster_cell};
 pub use commands::COMMANDS_PATH;
 pub(crate) use commands::{CommandsAnswer, commands_answer, recorded_commands};
+pub(crate) use coverage::{Coverage, Made, who_answers};
 pub use findings::{FINDINGS_PATH, Findings, FindingsAnswer, FindingsQuery, Hottest, Restarts};
 pub(crate) use findings::{Looked, cluster_findings, look};
 pub(crate) use hot_keys::{recorded_hot_keys, recorded_keys};

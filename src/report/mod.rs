@@ -123,7 +123,8 @@ pub(crate) async fn report(
     let (from, to) = (finding.since_unix_ms - around, until.saturating_add(around));
     let (from_unix_ms, to_unix_ms) = (Some(from), Some(to));
     let query = MatrixQuery { series: finding.series, from_unix_ms, to_unix_ms, ..MatrixQuery::default() };
-    let Looked { merged: traffic, leaders, events, _memory, .. } = look(context, history, query, Asked::All).await?;
+    let Looked { merged: traffic, leaders, events, coverage, _memory, .. } =
+        look(context, history, query, Asked::All).await?;
     let (mut keys, mut commands) = (None, None);
     if let Some(history) = history {
         keys = read(context, history, Counted::Keys, (from_unix_ms, to_unix_ms), (MAX_ROWS, 2)).await.ok();
@@ -139,7 +140,8 @@ pub(crate) async fn report(
     let notes = notes.map(|notes| notes.into_iter().filter(|note| (from..to).contains(&note.unix_ms)).collect());
     let text = context.compute(move || {
         let keys = keys.map(|keys| keys.table.to_merged(Series::Writes, keys.step_ms, usize::MAX));
-        let story = Story { finding, others, returning, traffic, keys, leaders, events, notes, commands, now_ms };
+        let story =
+            Story { finding, others, returning, traffic, keys, leaders, events, coverage, notes, commands, now_ms };
         if is_picture { story.svg() } else { story.markdown() }
     });
     Ok(text.await)

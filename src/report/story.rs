@@ -13,6 +13,7 @@ use crate::{
     matrix::Series,
     merge::Merged,
     node_metrics::{Commands, Partial},
+    query::Coverage,
     text::{date, escape, listed, plural},
 };
 
@@ -34,6 +35,8 @@ pub(crate) struct Story {
     pub(crate) leaders: Vec<Leader>,
     /// What happened to nodes.
     pub(crate) events: Vec<Event>,
+    /// Which nodes are in `traffic`.
+    pub(crate) coverage: Coverage,
     /// What people noted. `None` if that is not known.
     pub(crate) notes: Option<Vec<UserNote>>,
     /// What clients asked for. `None` if that is not known.
@@ -320,9 +323,13 @@ impl Story {
             }
             _ => "Rates are what the nodes counted. They can count one request several times.",
         };
+        let missing = self.coverage.missing(|at| self.clock(at));
+        let missing: Vec<_> = missing.iter().map(|sentence| format!(" {}.", plain(sentence))).collect();
+        let nodes = self.coverage.count().map(|count| format!("- The counts are from {count}.{}\n", missing.concat()));
+        let nodes = nodes.unwrap_or_default();
         let notes = self.notes.is_none().then_some("- Whether people noted something is not known.\n");
         format!(
-            "- {rates}\n- Times are exact to {}, the width of a recorded column.\n{}- This report is from {} UTC, by \
+            "{nodes}- {rates}\n- Times are exact to {}, the width of a recorded column.\n{}- This report is from {} UTC, by \
              keyviz-fanout {}. `keyviz-fanout report {}` makes it again as long as the history has this time.",
             span(curve.step_ms),
             notes.unwrap_or_default(),

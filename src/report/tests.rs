@@ -10,6 +10,7 @@ use crate::{
     matrix::{Identities, RowMeta},
     merge::Merged,
     node_metrics::Commands,
+    query::Coverage,
 };
 
 const HOT: usize = 7;
@@ -37,6 +38,7 @@ fn story(finding: Finding, traffic: Merged) -> Story {
         keys: None,
         leaders: Vec::new(),
         events: Vec::new(),
+        coverage: Coverage::default(),
         notes: Some(Vec::new()),
         commands: None,
         now_ms: START + 100 * MINUTE,

@@ -9,8 +9,8 @@ import { followLeaders } from "./state/leaders";
 import { followNotes } from "./state/notes";
 import { startPolling } from "./state/poll";
 import { keepPreferences } from "./state/prefs";
-import { fanoutIsOld, lastFanout, matrix, now } from "./state/store";
-import { nodeCount } from "./text/signs";
+import { coverage, fanoutIsOld, lastFanout, matrix, now } from "./state/store";
+import { missingNames, nodeCount } from "./text/nodes";
 import { App } from "./ui/app";
 
 keepPreferences();
@@ -33,7 +33,8 @@ if (root) render(<App />, root);
 function keepTitle(): void {
   effect(() => {
     const fanout = lastFanout.value;
-    const short = fanout && !fanout.complete ? `${nodeCount(fanout)} · ` : "";
+    const short =
+      fanout && missingNames(fanout, coverage.value).length ? `${nodeCount(fanout, coverage.value)} · ` : "";
     const old = fanoutIsOld.value && matrix.value ? "stale · " : "";
     document.title = `${old}${short}Key Visualizer · ${location.host}`;
   });

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { decode } from "../src/data/decode";
 import { windowStats } from "../src/data/stats";
-import { nodeCount, signsOf } from "../src/text/signs";
+import { nodeCount } from "../src/text/nodes";
+import { signsOf } from "../src/text/signs";
 import { answer } from "./fixtures";
 
 const node = (name: string, ok: boolean, codes: string[] = []) => ({

@@ -6,11 +6,12 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
-use super::text::{clock, plural, thousands, unlisted};
+use super::text::{clock, instant, plural, thousands, unlisted};
 use crate::{
     elastickv::Place,
     matrix::{Series, sum},
     nodes::{FanoutBlock, Reason, Role, Warning},
+    query::Coverage,
     text::escape,
 };
 
@@ -171,17 +172,21 @@ impl Answer {
     }
 
     /// The lines above a view: what is shown, and what is missing or wrong.
-    pub(super) fn summary(&self) -> Vec<String> {
-        let view = match &self.fanout {
+    pub(super) fn summary(&self, coverage: &Coverage) -> Vec<String> {
+        let view = match (&self.fanout, coverage.count()) {
             // Nobody is asked about times that are recorded completely.
-            Some(FanoutBlock { expected: 0, .. }) => "cluster view, from the history".to_owned(),
-            Some(FanoutBlock { responded, expected, .. }) => format!("cluster view ({responded} of {expected} nodes)"),
-            None => "one node's own view".to_owned(),
+            (Some(FanoutBlock { expected: 0, .. }), None) => "cluster view, from the history".to_owned(),
+            (Some(FanoutBlock { expected: 0, .. }), Some(count)) => format!("cluster view ({count}, from the history)"),
+            (Some(_), Some(count)) => format!("cluster view ({count})"),
+            (Some(FanoutBlock { responded, expected, .. }), None) => {
+                format!("cluster view ({responded} of {expected} nodes)")
+            }
+            (None, _) => "one node's own view".to_owned(),
         };
         let (rows, columns, max) = (self.rows.len(), self.column_unix_ms.len(), thousands(&self.max()));
         let series = escape(&self.series);
         let headline = format!("{rows} rows × {columns} columns · series {series} · max = {max} · {view}");
-        [headline].into_iter().chain(self.counted().map(str::to_owned)).chain(warnings(self)).collect()
+        [headline].into_iter().chain(self.counted().map(str::to_owned)).chain(warnings_with(self, coverage)).collect()
     }
 
     /// What the series counts. The numbers are not requests of clients, and most reads are not counted at all.
@@ -262,7 +267,12 @@ const MAX_LATE_COLUMNS: usize = 4;
 
 /// What the numbers alone don't show: missing nodes, warnings, and data that was left out.
 pub fn warnings(answer: &Answer) -> Vec<String> {
-    let mut lines: Vec<_> = answer.fanout.iter().flat_map(node_problems).collect();
+    warnings_with(answer, &Coverage::default())
+}
+
+/// The same, with the times at which nodes are missing in the history.
+pub(in crate::cli) fn warnings_with(answer: &Answer, coverage: &Coverage) -> Vec<String> {
+    let mut lines: Vec<_> = answer.fanout.iter().flat_map(|fanout| node_problems(fanout, coverage)).collect();
     if answer.rows_dropped > 0 {
         let are = if answer.rows_dropped == 1 { "is" } else { "are" };
         lines.push(format!("{} {are} not shown", plural(answer.rows_dropped, "colder row")));
@@ -281,8 +291,13 @@ pub fn warnings(answer: &Answer) -> Vec<String> {
 }
 
 /// Which nodes are missing, and what is odd about the others.
-pub(super) fn node_problems(fanout: &FanoutBlock) -> Vec<String> {
+pub(super) fn node_problems(fanout: &FanoutBlock, coverage: &Coverage) -> Vec<String> {
     let mut lines = missing_nodes(fanout);
+    // About a recorded time, only the nodes are asked that lack in it. How many of them answer says nothing about the cluster.
+    if let Some(first) = lines.first_mut().filter(|_| fanout.expected + fanout.unlisted.len() < coverage.members()) {
+        "Cluster view degraded — nodes that may have more than the history do not respond".clone_into(first);
+    }
+    lines.extend(coverage.missing(instant));
     lines.extend(unlisted(&fanout.unlisted));
     for node in &fanout.nodes {
         let name = escape(&node.node);

@@ -5,11 +5,11 @@ use std::{cmp::Ordering, io, ops::Range};
 use serde::Deserialize;
 
 use super::{
-    answer::{Answer, InvalidAnswer},
+    answer::{Answer, InvalidAnswer, node_problems},
     heatmap::{Glyph, Options, Painter, halves, paint, plot},
-    text::{lines, moment, span},
+    text::{instant, lines, moment, span},
 };
-use crate::{compare::Change, findings::per_second, matrix::Series, text::escape};
+use crate::{compare::Change, findings::per_second, matrix::Series, query::Coverage, text::escape};
 
 /// How many changes are listed. Below them, there must be space for the picture.
 const SHOWN: usize = 12;
@@ -29,6 +29,11 @@ struct More {
     rate: Option<f64>,
     rate_before: Option<f64>,
     changes: Vec<Change>,
+    /// The nodes at both times. Earlier daemons don't tell.
+    #[serde(default)]
+    coverage: Coverage,
+    #[serde(default)]
+    coverage_before: Coverage,
 }
 
 /// The counts of a row at the other time. Unknown if that was not recorded.
@@ -70,12 +75,23 @@ impl Comparison {
         list
     }
 
+    /// How many nodes are in the counts of both times, and which are missing. Their traffic would look like a change.
+    fn nodes(&self) -> Vec<String> {
+        let More { coverage, coverage_before, .. } = &self.more;
+        let counts = coverage.count().zip(coverage_before.count());
+        let counts = counts.map(|(now, before)| format!("counted on {now}, earlier on {before}"));
+        let missing = self.matrix.fanout.iter().flat_map(|fanout| node_problems(fanout, coverage));
+        let missing_before = coverage_before.missing(instant).into_iter().map(|text| format!("earlier, {text}"));
+        counts.into_iter().chain(missing).chain(missing_before).collect()
+    }
+
     /// Writes the list, if it is wanted, and the picture.
     pub(in crate::cli) fn render(&self, with_list: bool, options: Options, out: &mut impl io::Write) -> io::Result<()> {
         let mut lines = self.list();
         if !with_list {
             lines.truncate(1);
         }
+        lines.splice(1..1, self.nodes());
         let columns = 0..self.matrix.column_unix_ms.len();
         let largest = (0..self.matrix.rows.len()).flat_map(|row| columns.clone().map(move |column| (row, column)));
         let largest = largest.filter_map(|(row, column)| Some(self.counts(row, column)?.difference())).max();

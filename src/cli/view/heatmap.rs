@@ -8,6 +8,7 @@ use super::{
     answer::{Answer, Row},
     text::{clock, date, fit, key, round, shorten, thousands, to_f64},
 };
+use crate::query::Coverage;
 use crate::text::escape;
 
 /// How to draw.
@@ -39,8 +40,18 @@ const MAX_STRETCH: usize = 8;
 
 /// Writes the summary, the picture and its legend.
 pub fn render(answer: &Answer, options: &Options, out: &mut impl io::Write) -> io::Result<()> {
+    render_with(answer, &Coverage::default(), options, out)
+}
+
+/// Like [`render`], with the nodes that are in an answer from the history.
+pub(in crate::cli) fn render_with(
+    answer: &Answer,
+    coverage: &Coverage,
+    options: &Options,
+    out: &mut impl io::Write,
+) -> io::Result<()> {
     let width = usize::from(options.width);
-    let mut lines: Vec<_> = answer.summary().iter().map(|line| shorten(line, width).into_owned()).collect();
+    let mut lines: Vec<_> = answer.summary(coverage).iter().map(|line| shorten(line, width).into_owned()).collect();
     if answer.max() == 0 {
         lines.push("no traffic in this range".to_owned());
     } else {

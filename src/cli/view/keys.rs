@@ -8,6 +8,7 @@ use super::{
 };
 use crate::{
     elastickv,
+    query::Coverage,
     questions::{HotKeys, Shape, UserKey},
     text::escape,
 };
@@ -37,6 +38,8 @@ pub(in crate::cli) struct List {
     pub(in crate::cli) times: String,
     /// How long that is, to show rates. `None` if it is not known.
     pub(in crate::cli) ms: Option<i64>,
+    /// The nodes that have counted them, if they are from the history.
+    pub(in crate::cli) coverage: Coverage,
 }
 
 impl List {
@@ -45,12 +48,12 @@ impl List {
         if hot_keys.total_requests.is_none() {
             hot_keys.users.iter_mut().for_each(|user| user.requests = user.count);
         }
-        Self { row: row.to_owned(), hot_keys, times, ms }
+        Self { row: row.to_owned(), hot_keys, times, ms, coverage: Coverage::default() }
     }
 
     pub(in crate::cli) fn lines(&self, width: usize) -> Vec<String> {
-        let Self { row, hot_keys, times, ms } = self;
-        let mut lines = node_problems(&hot_keys.fanout);
+        let Self { row, hot_keys, times, ms, coverage } = self;
+        let mut lines = node_problems(&hot_keys.fanout, coverage);
         if hot_keys.degraded {
             let why = "a node was too busy to count all keys, or some keys are too long: a hot key may be missing";
             lines.push(why.to_owned());
@@ -72,6 +75,7 @@ impl List {
             let note = format!("estimates for {times}: each key has at least this share of the {counted}");
             lines.extend(wrap(&note, width));
         }
+        lines.extend(coverage.clone().or_asked(&hot_keys.fanout).count().map(|count| format!("counted on {count}")));
         lines
     }
 

@@ -16,6 +16,7 @@ pub(super) mod text;
 pub mod top;
 pub mod verdict;
 
+pub(super) use answer::warnings_with;
 pub use answer::{Answer, InvalidAnswer, Leaders, Recorded, RecordedLeader, Row, warnings};
 
 pub use crate::daemon::{Report, Status};

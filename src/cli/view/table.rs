@@ -9,7 +9,7 @@ use super::{
     answer::{Answer, Leaders, Row},
     text::{self, clock, rate, thousands, to_f64},
 };
-use crate::{matrix::sum, text::escape};
+use crate::{matrix::sum, query::Coverage, text::escape};
 
 /// How to draw the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,7 +31,18 @@ impl Default for Options {
 
 /// Writes the summary and the table.
 pub fn render(answer: &Answer, leaders: &Leaders, options: &Options, out: &mut impl io::Write) -> io::Result<()> {
-    for line in answer.summary() {
+    render_with(answer, &Coverage::default(), leaders, options, out)
+}
+
+/// Like [`render`], with the nodes that are in an answer from the history.
+pub(in crate::cli) fn render_with(
+    answer: &Answer,
+    coverage: &Coverage,
+    leaders: &Leaders,
+    options: &Options,
+    out: &mut impl io::Write,
+) -> io::Result<()> {
+    for line in answer.summary(coverage) {
         writeln!(out, "{line}")?;
     }
     let hottest = answer.hottest(&(0..answer.column_unix_ms.len()));

@@ -46,6 +46,12 @@ pub(in crate::cli) fn clock(unix_ms: i64) -> String {
         .map_or_else(|_| "??:??:??".to_owned(), |time| time.strftime("%H:%M:%S").to_string())
 }
 
+/// A Unix time as `HH:MM:SS UTC`, after its date if that is not today.
+pub(in crate::cli) fn instant(unix_ms: i64) -> String {
+    let day = Some(date(unix_ms)).filter(|day| *day != date(Timestamp::now().as_millisecond()));
+    format!("{}{} UTC", day.map_or_else(String::new, |day| day + " "), clock(unix_ms))
+}
+
 /// A Unix time as `YYYY-MM-DD HH:MM UTC`.
 pub(in crate::cli) fn moment(unix_ms: i64) -> String {
     format!("{} {:.5} UTC", date(unix_ms), clock(unix_ms))

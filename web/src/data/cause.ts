@@ -1,5 +1,6 @@
 /** Where the traffic of a cell comes from: the daemon's answers, and sums of them. */
 
+import type { Covered } from "./coverage";
 import type { Fanout } from "./matrix";
 
 /** Which node reported how much of a cell. */
@@ -20,6 +21,8 @@ export interface HotKeys {
   /** How long the nodes' windows are. */
   step_ms?: number;
   snapshot_at: string;
+  /** Only for keys from the history. */
+  coverage?: Covered[];
   fanout: Fanout;
 }
 

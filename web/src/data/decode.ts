@@ -4,6 +4,7 @@
  */
 
 import { encode } from "./codes";
+import { coverageOf } from "./coverage";
 import { historyOf } from "./history";
 import type { Comparison, Ids, Matrix, Row, Series } from "./matrix";
 import { fanoutOf } from "./matrix";
@@ -61,6 +62,7 @@ export class Decoder {
       rowsDropped: typeof head.rows_dropped === "number" ? head.rows_dropped : 0,
       generatedAt: Date.parse(String(head.generated_at ?? "")),
       fanout,
+      coverage: coverageOf(head.coverage),
       history: historyOf(head.history),
       byKey: head.approximate === true,
       comparison: head.changes ? (head as unknown as Comparison) : null,

@@ -5,6 +5,7 @@
  * known. If these have not changed, and the same nodes answered, we assume that all older columns have not changed either.
  */
 
+import { joinCoverage } from "./coverage";
 import { joinHistory } from "./history";
 import type { Fanout, Ids, Matrix, NodeStatus, Row, Warning } from "./matrix";
 import { fullColumns, isUnaligned, largestOf, lastComplete, warns } from "./matrix";
@@ -44,7 +45,16 @@ export function joinColumns(old: Matrix, fresh: Matrix, keepFrom = Number.NEGATI
 
 /** The old columns with the new state of the nodes. */
 export function withNodesOf(old: Matrix, fresh: Matrix): Matrix {
-  return { ...old, generatedAt: fresh.generatedAt, fanout: withFigures(fresh.fanout, old.fanout) };
+  return { ...old, generatedAt: fresh.generatedAt, ...nodesOf(old, fresh, 0) };
+}
+
+/** What both answers say about the nodes. The old columns are kept from `first` on. */
+function nodesOf(old: Matrix, fresh: Matrix, first: number): Pick<Matrix, "fanout" | "coverage"> {
+  const start = ({ columns, stepMs }: Matrix, column: number) => (columns[column] ?? Infinity) - (stepMs ?? 0);
+  return {
+    fanout: withFigures(fresh.fanout, old.fanout),
+    coverage: joinCoverage(old.coverage, fresh.coverage, start(old, first), start(fresh, 0)),
+  };
 }
 
 /** The nodes that answered. If they change, the counts of all columns can change. */
@@ -95,7 +105,7 @@ function joined(old: Matrix, fresh: Matrix, pairs: Pair[], first: number, join: 
   const values = interleave(old.values, fresh.values, layout, new Float64Array(size));
   return {
     ...fresh,
-    fanout: withFigures(fresh.fanout, old.fanout),
+    ...nodesOf(old, fresh, first),
     history: joinHistory(old.history, fresh.history, fresh.columns[0]),
     columns: sequence(old.columns, fresh.columns, first, join, new Float64Array(width)),
     columnNodes: sequence(old.columnNodes, fresh.columnNodes, first, join, new Uint16Array(width)),

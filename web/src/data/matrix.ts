@@ -2,6 +2,7 @@
  * The matrix in the page's memory. Each property of the cells is a typed array; the index is `row * columns + column`.
  */
 
+import type { Covered } from "./coverage";
 import type { Gaps } from "./gaps";
 import { isGap } from "./gaps";
 import type { History } from "./history";
@@ -99,6 +100,8 @@ export interface Comparison {
   /** Of all rows. Null if no column is recorded at both times. */
   rate: number | null;
   rate_before: number | null;
+  /** The nodes at the other time. An older daemon does not tell. */
+  coverage_before?: Covered[];
   /** The most important first. */
   changes: Change[];
 }
@@ -131,6 +134,8 @@ export interface Matrix {
   /** Unix milliseconds by the daemon's clock. NaN if not known. */
   generatedAt: number;
   fanout: Fanout;
+  /** The nodes in the time of the picture. Null if only `fanout` tells them. */
+  coverage: Covered[] | null;
   /** Null if the daemon has no history. */
   history: History | null;
   /** The rows are keys, not ranges. Their counts are estimates: the true ones are at least as high. */

@@ -22,10 +22,24 @@ interface Commands {
   /** The end of each column. */
   column_unix_ms: number[];
   step_ms: number;
+  nodes: string[];
+  /** The nodes whose metrics lack at the end. An older daemon does not tell. */
+  missing_nodes?: string[];
   commands: Command[];
 }
 
 export const commands = signal<Commands | null>(null);
+
+const some = (names: string[]) => (names.length > 2 ? `${names.length} nodes` : names.join(" and "));
+
+/** For example " on n1", if only some nodes tell their times. Otherwise empty. */
+export const measuredOn = computed(() => {
+  const { nodes = [], missing_nodes: missing = [] } = commands.value ?? {};
+  return missing.length > 0 ? ` on ${some(nodes.filter((node) => !missing.includes(node))) || "no node"}` : "";
+});
+
+/** Names the other nodes. */
+export const unmeasured = computed(() => `Not measured on ${some(commands.value?.missing_nodes ?? [])}.`);
 
 /** Less than this part of all commands is not common. */
 const COMMON = 0.05;

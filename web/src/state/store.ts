@@ -42,6 +42,8 @@ export const failure = signal<Failure | null>(null);
 export const lastFanout = signal<Fanout | null>(null);
 /** The last answer had no state of the nodes, so `lastFanout` is from an earlier one. */
 export const fanoutIsOld = computed(() => failure.value !== null && failure.value.fanout === null);
+/** The nodes in the picture, unless `lastFanout` is newer. */
+export const coverage = computed(() => (failure.value?.fanout ? null : (matrix.value?.coverage ?? null)));
 /** When the matrix arrived, by this browser's clock. */
 export const receivedAt = signal(0);
 /** The question that the last matrix answers. The person can go back to it if a new request fails. */

@@ -36,6 +36,10 @@ const gets: Say = ({ kind, name = "", series, shape, share, top_names = [] }, is
 /** "the keys from u on" looks cut off where the line ends. */
 const laterKeys = (name: string) => name.replace(/^the keys from (.+) on$/, "$1 and all keys after it");
 
+/** For example " on n1", if only some nodes tell their requests. */
+const where = (summary: string) =>
+  /(?:requests|all reads)( on .+?)(?: have failed| failed|\. )/.exec(summary)?.[1] ?? "";
+
 const isWrite = (series: Series) => series.startsWith("write");
 
 const SENTENCES: Record<string, Say> = {
@@ -65,17 +69,17 @@ const SENTENCES: Record<string, Say> = {
     subject: percent(rate / usual_rate),
     after: " of their usual rate",
   }),
-  hot_reads: ({ name = "", share }, is) => ({
+  hot_reads: ({ name = "", share, summary }, is) => ({
     kind: "Many more reads",
     before: "",
     subject: name,
-    after: ` ${is("has", "had")} ${percent(share)} of all reads`,
+    after: ` ${is("has", "had")} ${percent(share)} of all reads${where(summary)}`,
   }),
-  errors: ({ name, share }, is) => ({
+  errors: ({ name, share, summary }, is) => ({
     kind: "Clients get errors",
     before: "",
     subject: percent(share),
-    after: ` of all ${name} requests ${is("fail", "failed")}`,
+    after: ` of all ${name} requests${where(summary)} ${is("fail", "failed")}`,
   }),
   slow: ({ name = "" }, is) => ({
     kind: "Slow",
@@ -112,7 +116,7 @@ export function effectOf({ kind, summary }: Finding): string | undefined {
   const [, fail, why] =
     /(SET.+ fail(?:ed)?) on .+(Redis needs .*)$/s.exec(kind === "leaders_apart" ? summary : "") ?? [];
   if (why) return `${fail} there. ${why}`;
-  return /(Since then,|During this time,|Clients wait|This alone).*$/s.exec(summary)?.[0];
+  return /(Since then,|During this time,|Clients (of .+ )?wait|Not measured on|This alone).*$/s.exec(summary)?.[0];
 }
 
 /** For example "since 02:51, for 25 min", or "02:51 – 03:10". */

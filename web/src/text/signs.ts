@@ -1,7 +1,7 @@
 /** What is odd about the picture, in one list: below it, and in a PNG. */
 
 import { gapColumns } from "../data/gaps";
-import type { Fanout, Matrix } from "../data/matrix";
+import type { Matrix } from "../data/matrix";
 import { fullColumns, isUncounted, spacingMs } from "../data/matrix";
 import type { WindowStats } from "../data/stats";
 import { incompleteColumns, missingMs } from "../picture/marks";
@@ -59,15 +59,6 @@ export function signsOf(matrix: Matrix, { all: rows, window: { from, to } }: Win
   );
   put(splits.size > 0, "uncounted", splitText(matrix, splits.size > 1 ? null : [...splits][0], utc));
   return signs;
-}
-
-/** No node was asked, or none answered. */
-export const FROM_HISTORY = "from the history";
-
-/** For example "3 of 3 nodes, 1 not asked". */
-export function nodeCount({ expected, responded, unlisted }: Fanout): string {
-  if (expected === 0) return FROM_HISTORY;
-  return `${responded} of ${expected} nodes${unlisted.length > 0 ? `, ${unlisted.length} not asked` : ""}`;
 }
 
 /**

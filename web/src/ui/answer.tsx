@@ -5,7 +5,7 @@ import type { Finding, Findings } from "../data/findings";
 import { idOf } from "../data/findings";
 import { failedNodes, windowMs } from "../data/matrix";
 import { recentOf } from "../data/usual";
-import { commands } from "../state/commands";
+import { commands, measuredOn } from "../state/commands";
 import { lastSuccess } from "../state/config";
 import type { TimeEvent } from "../state/events";
 import { entryOf, events, happened } from "../state/events";
@@ -37,6 +37,7 @@ import {
   withClock,
 } from "../text/findings";
 import { shorten } from "../text/keys";
+import { gapTexts, missingNames } from "../text/nodes";
 import { noun, percent, rate, span } from "../text/numbers";
 import { timeAmong } from "../text/times";
 import { adviceFor } from "./advice";
@@ -131,31 +132,42 @@ interface Absent {
 const DOWN = ["refused", "connect", "deadline", "io", "dns", "breaker_open"];
 
 function absentNodes(): Absent | null {
-  const fanout = store.matrix.value?.fanout;
-  if (!fanout || fanout.complete || store.failure.value) return null;
+  if (!store.matrix.value || store.failure.value) return null;
+  const { coverage, fanout } = store.matrix.value;
   const failed = failedNodes(fanout.nodes);
-  const names = failed.length > 0 ? failed.map(({ node, node_id }) => node_id ?? node) : fanout.unlisted;
+  const missing = missingNames(fanout, coverage).filter(
+    (name) => failed.length === 0 || !fanout.unlisted.includes(name),
+  );
+  const names = failed.length > 0 && !coverage ? failed.map(({ node, node_id }) => node_id ?? node) : missing;
+  if (names.length === 0) return null;
   const isOne = names.length === 1;
   const last = isOne && failed.length === 1 && lastSuccess(failed[0].node);
   const since = last
     ? ` ${timeText({ since_unix_ms: last, until_unix_ms: null }, store.daemonTime.value, isUtc())}`
     : "";
-  const isDown = failed.length > 0 && failed.every(({ reason = "" }) => DOWN.includes(reason));
+  const haveFailed = failed.length > 0 && failed.length >= names.length;
+  const isDown = haveFailed && failed.every(({ reason = "" }) => DOWN.includes(reason));
   const who = names.length > 2 ? `${names.length} nodes` : names.join(" and ");
   const verb = isDown
     ? `${isOne ? "does" : "do"} not answer`
-    : failed.length > 0
+    : haveFailed
       ? `${isOne ? "sends" : "send"} no data`
-      : `${isOne ? "is" : "are"} not asked`;
+      : `${isOne ? "is" : "are"} ${names.length === fanout.unlisted.length ? "not asked" : "missing in this picture"}`;
   // After some failures, the daemon tries again only in the background. The error still has the reason.
   const isRefused = failed.every(({ error, reason }) => reason === "refused" || error?.includes("refused"));
   return {
-    text: fanout.responded === 0 && isDown ? "No node answers" : `${who} ${verb}`,
+    text: isEmpty() && isDown ? "No node answers" : `${who} ${verb}`,
     since,
     isDown,
     isRefused,
     advice: isRefused ? `Start ${who} again.` : `Check that ${who} ${isOne ? "runs" : "run"} and can be reached.`,
   };
+}
+
+/** Whether no node answers. About a recorded time, only those are asked that lack in it. */
+function isEmpty(): boolean {
+  const { coverage, fanout } = store.matrix.value ?? {};
+  return fanout?.responded === 0 && !coverage?.some(({ included, is_member }) => included && is_member);
 }
 
 /** Each node with its error. */
@@ -164,13 +176,18 @@ function AboutNodes() {
   return (
     <Popover id="nodes" text="Details" isLink>
       {fanout && <MissingNodes fanout={fanout} />}
+      {gapTexts(
+        store.coverage.value?.filter(({ gaps }) => gaps.length),
+        isUtc(),
+      ).map((text) => (
+        <p key={text}>{text}</p>
+      ))}
     </Popover>
   );
 }
 
 /** Nothing else is wrong, so this is the answer. */
 function Stopped({ absent: { isRefused, since, text } }: { absent: Absent }) {
-  const isEmpty = store.matrix.value?.fanout.responded === 0;
   return (
     <>
       <p class="answer-kind">
@@ -179,7 +196,7 @@ function Stopped({ absent: { isRefused, since, text } }: { absent: Absent }) {
       </p>
       <h2>{text}</h2>
       <p class="answer-effect">
-        {isEmpty
+        {isEmpty()
           ? "The picture is from the history, and ends when the last one answered."
           : `Its traffic is missing in the picture.${latest.value?.restarts === null ? " Nothing else is unusual." : ""}`}
       </p>
@@ -376,7 +393,8 @@ function Quiet({ answer, restarted }: { answer: Findings | null; restarted: stri
   const { name: leader, share = 0 } = busiest.value ?? {};
   const what = noun(matrix.series, matrix.byKey);
   const returns = answer.returning?.find(({ until_unix_ms }) => until_unix_ms === null);
-  const hasTimes = !!commands.value?.commands.length;
+  // What some nodes tell is no all-clear for the others.
+  const hasTimes = !!commands.value?.commands.length && !measuredOn.value;
   return (
     <>
       <h2>{restarted || (hasTimes ? "Nothing unusual" : "Traffic is as usual")}</h2>
@@ -414,7 +432,12 @@ function IfSlow() {
         Read the clients’ logs. Then check the CPU, disk and network of{" "}
         {share > 0.5 ? `${name}, which has most ${what}, and of the others` : "each node"}.
       </p>
-      {!commands.value?.commands.length && <p class="muted">For response times, set node_metrics.url.</p>}
+      {(measuredOn.value || !commands.value?.commands.length) && (
+        <p class="muted">
+          {measuredOn.value ? `Response times are known only${measuredOn.value}.` : "Response times are not known."}{" "}
+          <code>keyviz-fanout status</code> says what helps.
+        </p>
+      )}
     </section>
   );
 }

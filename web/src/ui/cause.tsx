@@ -10,6 +10,7 @@ import * as store from "../state/store";
 import { keyLines, missingText, SHAPES } from "../text/cause";
 import { causeProblem } from "../text/failures";
 import { shorten } from "../text/keys";
+import { gapTexts } from "../text/nodes";
 import { full, percent, rate } from "../text/numbers";
 import { zoned } from "../text/times";
 import { Bar } from "./parts";
@@ -111,7 +112,7 @@ function Keys({ keys, time }: { keys: HotKeys; time: number }) {
           {all ? `Of about ${all} requests per second` : "Estimates"}: each key has at least this share.
         </p>
       )}
-      <Missing text={missingText(keys.fanout)} />
+      <Missing text={missingText(keys.fanout) || gapTexts(keys.coverage, isUtc()).join(". ")} />
     </>
   );
 }

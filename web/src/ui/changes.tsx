@@ -3,18 +3,21 @@
 import { batch } from "@preact/signals";
 import type { Change, Matrix } from "../data/matrix";
 import { compareWith } from "../state/history";
+import { isUtc } from "../state/prefs";
 import * as store from "../state/store";
 import type { CellRef } from "../state/url";
 import { findRows, nameText } from "../text/keys";
+import { countOf, gapTexts } from "../text/nodes";
 import { noun, rate } from "../text/numbers";
 import { Card, IconButton } from "./parts";
 
 const MOST = 12;
 
 export function Changes({ matrix }: { matrix: Matrix }) {
-  const { changes = [], rate: now, rate_before: before } = matrix.comparison ?? {};
+  const { changes = [], rate: now, rate_before: before, coverage_before: then } = matrix.comparison ?? {};
   const speed = (value: number) => rate(matrix.series, value, 1000);
   const isKnown = typeof now === "number" && typeof before === "number";
+  const gaps = gapTexts([...(matrix.coverage ?? []), ...(then ?? [])], isUtc());
   return (
     <Card
       title="What has changed"
@@ -25,6 +28,12 @@ export function Changes({ matrix }: { matrix: Matrix }) {
           ? `All ${noun(matrix.series)}: ${speed(now)}, before ${speed(before)}`
           : "Nothing is recorded at both times, so nobody knows."}
       </p>
+      {isKnown && matrix.coverage && then && (
+        <p class="muted">
+          On {countOf(matrix.coverage)}, before on {countOf(then)}
+        </p>
+      )}
+      {gaps.length > 0 && <p class="cause-older">{gaps.join(". ")}. That can look like a change.</p>}
       {isKnown && changes.length === 0 && <p class="muted">Nothing has much more or much less traffic.</p>}
       <ul class="changes">
         {changes.slice(0, MOST).map((change) => (

@@ -15,7 +15,7 @@ import { legendColours } from "../picture/scale";
 import type { Source, Tile } from "../picture/tile";
 import type { Latency } from "../picture/total";
 import type { Extent, View } from "../picture/view";
-import { commands, slowest } from "../state/commands";
+import { commands, measuredOn, slowest } from "../state/commands";
 import { events } from "../state/events";
 import { latest, main } from "../state/findings";
 import { isUtc, theme } from "../state/prefs";
@@ -33,7 +33,7 @@ const latency = computed<Latency | null>(() => {
   const times = commands.value?.column_unix_ms ?? [];
   return command
     ? {
-        command: command.command,
+        command: command.command + measuredOn.value,
         isSlow: main.value?.kind === "slow",
         values: times.map((time, at) => ({ time, ms: command.median_ms[at] ?? null })),
       }

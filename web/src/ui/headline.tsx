@@ -4,14 +4,14 @@ import { gapColumns } from "../data/gaps";
 import type { Matrix } from "../data/matrix";
 import { refresh } from "../state/prefs";
 import * as store from "../state/store";
+import { missingNames, nodeCount } from "../text/nodes";
 import { full, span } from "../text/numbers";
-import { nodeCount } from "../text/signs";
 
 /** `node` is the only node in the picture, or empty. */
 export function headline(matrix: Matrix, maximum: number, node: string): string {
-  const { byKey, columns, fanout, rows, series } = matrix;
+  const { byKey, columns, coverage, fanout, rows, series } = matrix;
   const size = `${full(rows.length)} ${byKey ? "keys" : "rows"} × ${full(columns.length - gapColumns(matrix))} columns`;
-  const asked = fanout.expected > 0 ? ` (${fanout.responded} of ${fanout.expected} nodes)` : "";
+  const asked = fanout.expected > 0 || coverage ? ` (${nodeCount({ ...fanout, unlisted: [] }, coverage)})` : "";
   const view = node ? `view of ${node} only` : `cluster view${asked}`;
   return `${size} · series ${series} · max = ${full(maximum)} · ${view}`;
 }
@@ -32,11 +32,13 @@ function NodeCount() {
       </span>
     );
   }
-  const tone = fanout.responded < Math.min(fanout.expected, 1) ? "pill-bad" : !fanout.complete ? "pill-amber" : "";
+  const count = nodeCount(fanout, store.coverage.value);
+  const missing = missingNames(fanout, store.coverage.value);
+  const tone = count.startsWith("0 ") ? "pill-bad" : missing.length > 0 ? "pill-amber" : "";
   return (
     <span class={`node-count ${store.fanoutIsOld.value ? "" : tone}`}>
       {store.failure.value?.fanout && "now "}
-      {nodeCount(fanout)}
+      {count}
     </span>
   );
 }

@@ -1,7 +1,6 @@
 /** Draws the PNG: the chart, with a heading, notes and a legend. */
 
 import type { Matrix } from "../data/matrix";
-import { failedNodes } from "../data/matrix";
 import { eventMarks } from "../picture/axes";
 import { drawChart } from "../picture/chart";
 import { layout } from "../picture/layout";
@@ -10,8 +9,8 @@ import { events } from "../state/events";
 import { main } from "../state/findings";
 import * as store from "../state/store";
 import { answerOf, timeText, withClock } from "../text/findings";
+import { FROM_HISTORY, gapTexts, missingNames } from "../text/nodes";
 import { amount } from "../text/numbers";
-import { FROM_HISTORY } from "../text/signs";
 import { windowText, zoned } from "../text/times";
 import { frame, isUnusual, strip } from "./drawing";
 import { freshness, headline } from "./headline";
@@ -49,9 +48,10 @@ export function pictureSheet(): HTMLCanvasElement | null {
   context.fillRect(0, 0, canvas.width, canvas.height);
   context.drawImage(chart.canvas, MARGIN, top, width, height);
   context.textBaseline = "top";
+  const isWhole = missingNames(matrix.fanout, matrix.coverage).length === 0;
   lines.forEach((line, at) => {
     context.font = `${at === 0 ? "600 15" : 12}px ${palette.font}`;
-    context.fillStyle = at === 0 ? palette.text : matrix.fanout.complete ? palette.muted : palette.amber;
+    context.fillStyle = at === 0 ? palette.text : isWhole ? palette.muted : palette.amber;
     context.fillText(line, MARGIN, 12 + at * LINE, width);
   });
   const colours = document.createElement("canvas");
@@ -82,10 +82,10 @@ function titles(matrix: Matrix, utc: boolean): string[] {
 }
 
 function notes(matrix: Matrix, utc: boolean): string[] {
-  const { columns, fanout } = matrix;
+  const { columns, comparison, coverage, fanout } = matrix;
   const filter = store.filter.peek();
-  const missing = [...failedNodes(fanout.nodes).map(({ node }) => node), ...fanout.unlisted].join(", ");
-  const answered = fanout.responded === 0 ? FROM_HISTORY : missing ? `without ${missing}` : "all nodes answered";
+  const missing = missingNames(fanout, coverage).join(", ");
+  const answered = missing ? `without ${missing}` : fanout.responded === 0 ? FROM_HISTORY : "all nodes answered";
   const { from, to } = store.stats.peek()?.window ?? { from: 0, to: columns.length };
   const { state, event, tone, since } = freshness();
   // A time, not an age: somebody may look at the PNG next week.
@@ -93,6 +93,10 @@ function notes(matrix: Matrix, utc: boolean): string[] {
   return [
     `${location.host}, keyviz-fanout · ${windowText(matrix, from, to - 1, utc)}`,
     store.nodeShown.peek() ? "traffic of other nodes is not in this picture" : answered,
+    ...gapTexts(
+      [...(coverage ?? []), ...(comparison?.coverage_before ?? [])].filter(({ gaps }) => gaps.length),
+      utc,
+    ),
     ...(isOld ? [isOld] : []),
     ...(filter ? [`rows matching “${filter}”`] : []),
     ...signs.peek().map(({ text }) => text),

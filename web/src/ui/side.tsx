@@ -8,12 +8,13 @@ import { hottestCells } from "../data/stats";
 import { recentOf } from "../data/usual";
 import { inspect } from "../state/cause";
 import type { Command } from "../state/commands";
-import { newest, slowest } from "../state/commands";
+import { measuredOn, newest, slowest, unmeasured } from "../state/commands";
 import { main } from "../state/findings";
 import { isUtc } from "../state/prefs";
 import * as store from "../state/store";
 import { isHigh, loads, MOST_LEADERS, named, nameOf } from "../state/unusual";
 import { rangeText, shorten, shortStart } from "../text/keys";
+import { countOf, gapText } from "../text/nodes";
 import { brief, bytes, COUNTED, full, isBytes, noun, percent, plural, rate, span } from "../text/numbers";
 import { missingNodes } from "../text/signs";
 import { minuteAmong } from "../text/times";
@@ -152,6 +153,11 @@ function Slowest() {
           </li>
         ))}
       </ul>
+      {measuredOn.value && (
+        <p class="muted">
+          Only{measuredOn.value}. {unmeasured.value}
+        </p>
+      )}
     </Card>
   );
 }
@@ -195,38 +201,47 @@ const LISTED = 8;
 function NodesCard() {
   const fanout = store.lastFanout.value;
   if (!fanout) return null;
-  const order = (node: NodeStatus) => (node.role === "duplicate" ? 3 : !node.ok ? 0 : node.warnings?.length ? 1 : 2);
-  const nodes = fanout.nodes
-    .map((node, index) => ({ node, index }))
-    .sort((a, b) => order(a.node) - order(b.node) || a.index - b.index);
-  const listed = nodes.slice(0, LISTED);
-  const rest = nodes.slice(listed.length);
+  const coverage = store.coverage.value ?? [];
+  // About a recorded time, only those are asked that lack in it.
+  const unasked = coverage
+    .filter(({ entry, node }) => !fanout.unlisted.includes(node) && !fanout.nodes.some(({ node }) => node === entry))
+    .map(({ entry, included, is_member, node }): NodeStatus => {
+      const names = entry && entry !== node ? { node: entry, node_id: node } : { node };
+      return { ...names, ok: included, role: is_member ? "peer" : "left", reason: "missing" };
+    });
+  const gapOf = (name: string) => {
+    const covered = coverage.find(({ entry, node }) => (entry ?? node) === name);
+    return covered?.gaps.length ? gapText(covered, isUtc()) : "";
+  };
+  const order = ({ node, ok, role, warnings }: NodeStatus) =>
+    role === "duplicate" ? 3 : !ok ? 0 : warnings?.length || gapOf(node) ? 1 : 2;
+  const lines = [...fanout.nodes, ...unasked]
+    .sort((a, b) => order(a) - order(b))
+    .map((node) => <NodeLine key={node.node} {...node} gap={gapOf(node.node)} />);
+  const rest = lines.slice(LISTED);
+  const isRecorded = fanout.expected === 0 || unasked.some(({ role }) => role !== "left");
   return (
     <Card
       title="Nodes"
       aside={
         <span class="muted">
-          {fanout.expected > 0 && `${fanout.responded} of ${fanout.expected} answered`}
+          {isRecorded
+            ? coverage.length > 0 && `${countOf(coverage).replace("nodes", "recorded")}`
+            : `${fanout.responded} of ${fanout.expected} answered`}
           {store.fanoutIsOld.value && " last time"}
         </span>
       }
     >
-      {fanout.expected === 0 && <p class="muted">None was asked: this time range is in the history.</p>}
+      {lines.length === 0 && <p class="muted">None was asked: this time range is in the history.</p>}
       {store.answeredBy.value && <p class="muted">Recorded by {store.answeredBy.value}, which was asked for this.</p>}
       <ul class="nodes">
-        {listed.map(({ node }) => (
-          <NodeLine key={node.node} {...node} />
-        ))}
+        {lines.slice(0, LISTED)}
         {fanout.unlisted.length > 0 && <UnlistedLine names={fanout.unlisted.join(", ")} />}
       </ul>
       {rest.length > 0 && (
         <details>
           <summary>{plural(rest.length, "more node")}</summary>
-          <ul class="nodes">
-            {rest.map(({ node }) => (
-              <NodeLine key={node.node} {...node} />
-            ))}
-          </ul>
+          <ul class="nodes">{rest}</ul>
         </details>
       )}
     </Card>
@@ -246,10 +261,11 @@ function UnlistedLine({ names }: { names: string }) {
   );
 }
 
-function NodeLine({ node, node_id, ok, role, reason, warnings, duration_ms, bytes: size, rows }: NodeStatus) {
+function NodeLine(line: NodeStatus & { gap: string }) {
+  const { node, node_id, ok, role, reason, warnings, duration_ms, bytes: size, rows, gap } = line;
   const figures = [rows !== undefined && plural(rows, "row"), duration_ms !== undefined && span(duration_ms)];
   const old = store.fanoutIsOld.value;
-  const tone = old ? "old" : !ok ? "bad" : warnings?.length ? "amber" : "ok";
+  const tone = old ? "old" : !ok ? "bad" : warnings?.length || gap ? "amber" : "ok";
   return (
     <li>
       <span
@@ -266,6 +282,7 @@ function NodeLine({ node, node_id, ok, role, reason, warnings, duration_ms, byte
       <span class="node-figures" title={size === undefined ? undefined : bytes(size)}>
         {figures.filter(Boolean).join(" · ")}
       </span>
+      {gap && <span class="node-warning muted">{gap}</span>}
       {warnings?.map(({ code, message }) => (
         <span class="node-warning" key={code}>
           <span class="tag tag-amber">{code}</span> {message}
