@@ -29,7 +29,7 @@ use super::{
 use crate::{
     config::{Access, Config, ETC, FoundBy, OpenError, beside, discover, read_config, readable_part},
     daemon::control::{self, Command},
-    http::{HyperClient, Trust},
+    http::{CertificateName, HyperClient, Trust, is_certificate_for, names_in_certificate},
     nodes::{FanoutBlock, interface_addresses},
     session::Role,
 };
@@ -38,6 +38,8 @@ use crate::{
 pub(super) struct Client {
     url: Url,
     trust: Trust,
+    /// The name that the daemon's certificate must have, if it is not the host of the URL.
+    certificate_name: Option<String>,
     session: Session,
     timeout: Duration,
 }
@@ -61,14 +63,20 @@ impl Client {
             file => file.map_err(|error| misused(format!("{error}; name the daemon with --url")))?,
         };
         let text = url.map_or_else(|| url_on_this_host(file.as_ref()), str::to_owned);
+        let is_own = url.is_none();
         let url = Url::parse(&text).ok().filter(|url| ["http", "https"].contains(&url.scheme()) && url.has_host());
         let url = url.ok_or_else(|| misused(format!("{text:?} is not the URL of a daemon; write http://host:port")))?;
         let trust = match &file {
             Some(file) if url.scheme() == "https" => file.trust()?,
             _ => Trust::default(),
         };
+        let own = file.as_ref().filter(|_| is_own).and_then(ConfigFile::own_certificate);
+        let (trust, certificate_name) = match own {
+            Some((chain, name)) => (trust.with_pinned(&chain), Some(name)),
+            None => (trust, None),
+        };
         // The daemon waits for its nodes for `fanout.timeout`.
-        Ok((Self { url, trust, session: Session::default(), timeout: Duration::from_mins(1) }, file))
+        Ok((Self { url, trust, certificate_name, session: Session::default(), timeout: Duration::from_mins(1) }, file))
     }
 
     /// Scheme, host and port of the daemon.
@@ -114,10 +122,13 @@ impl Client {
 
     pub(super) fn request(&self, method: Method, path: &str) -> Request {
         let mut url = self.url.clone();
-        url.set_path(path);
+        url.set_path(&format!("{}{path}", prefix(self.url.path())));
         url.set_query(None);
         let mut request = Request::new(method, url);
         request.ext_mut().insert(self.trust.clone());
+        if let Some(name) = &self.certificate_name {
+            request.ext_mut().insert(CertificateName(name.clone()));
+        }
         if let Some(cookies) = self.session.credentials.cookie_header() {
             request.insert_header("Cookie", cookies);
         }
@@ -152,6 +163,16 @@ impl Client {
         let redactor = self.session.credentials.redactor();
         failed(lines.iter().map(|line| redactor.clean(line)).collect::<Vec<_>>().join("\n"))
     }
+}
+
+/// The path under which a proxy serves the daemon. People also paste the address of the page, or of a node's admin page.
+fn prefix(path: &str) -> &str {
+    let path = path.trim_end_matches('/');
+    let own = ["/admin/keyviz", "/admin/api/"].into_iter().find_map(|own| path.find(own));
+    own.map(|start| &path[..start])
+        .or_else(|| path.strip_suffix("/admin"))
+        .or_else(|| path.strip_suffix("/metrics"))
+        .unwrap_or(path)
 }
 
 /// An error as the daemon sends it.
@@ -194,6 +215,16 @@ impl ConfigFile {
         let path = beside(&self.path, path);
         let pem = read_config(&path, Access::Once).map_err(|error| misused(format!("tls.ca_file: {error}")))?;
         Trust::with_roots(&pem).map_err(|error| misused(format!("tls.ca_file: {}: {error}", path.display())))
+    }
+
+    /// The certificate of the daemon on this host, and a name in it. The daemon is asked on loopback, for which certificates are
+    /// rarely made.
+    fn own_certificate(&self) -> Option<(Vec<u8>, String)> {
+        let path = beside(&self.path, self.config.server.tls_cert_file.as_deref()?);
+        let chain = read_config(&path, Access::Again).ok()?;
+        let mut names = names_in_certificate(&chain).into_iter().map(|name| name.replace('*', "any"));
+        let name = names.find(|name| is_certificate_for(&chain, name))?;
+        Some((chain, name))
     }
 
     /// `server.control_socket`.

@@ -16,7 +16,7 @@ use crate::{
     metrics::Metrics,
     nodes::{Credentials, INSTANCE_HEADER, Own, Snapshot},
     process_limits::largest_budget,
-    session::{Keys, Sessions, SigningKey},
+    session::{Keys, Sessions, SigningKey, node_token},
     words::words,
 };
 
@@ -111,9 +111,10 @@ impl Materials {
     /// Fails with the problems of all files.
     fn build(loaded: &Loaded, files: &NamedFiles) -> Result<Self, Vec<Problem>> {
         let mut problems = Vec::new();
-        let mut token = |key| read(key, loaded, files, &mut problems, token);
-        let metrics_token = token("server.metrics_token_file").map(|token| Sha256::digest(token).into());
-        let for_metrics = token("node_metrics.token_file").map(Credentials::bearer).unwrap_or_default();
+        let metrics_token = read("server.metrics_token_file", loaded, files, &mut problems, token);
+        let metrics_token = metrics_token.map(|token| Sha256::digest(token).into());
+        let for_metrics = read("node_metrics.token_file", loaded, files, &mut problems, node_token);
+        let for_metrics = for_metrics.map(Credentials::bearer).unwrap_or_default();
         let mut signing_key = |key| read(key, loaded, files, &mut problems, SigningKey::parse);
         let (signing, previous) = (signing_key("auth.signing_key_file"), signing_key("auth.previous_key_file"));
         let sessions = signing.map(|signing| Arc::new(Sessions::new(Keys::new(signing, previous))));
@@ -147,7 +148,7 @@ fn read<'a, T, E: ToString>(
     parsed.map_err(|error| problems.push(loaded.problem(key, error.to_string()))).ok()
 }
 
-/// The bearer token in a file.
+/// The bearer token for our own metrics. tide passes on only the ASCII characters of a header unchanged.
 fn token(file: &[u8]) -> Result<&str, &'static str> {
     let token = file.trim_ascii();
     let is_valid = (1..=TOKEN_MAX).contains(&token.len()) && token.iter().all(u8::is_ascii_graphic);

@@ -34,7 +34,7 @@ use url::{Position, Url};
 
 use super::{
     BoxStream,
-    convert::{Outgoing, copy_in, copy_out, incoming},
+    convert::{Outgoing, WideAuthorization, copy_in, copy_out, incoming},
     tls::{self, Trust, broken_handshake, has_unknown_root},
 };
 use crate::lookup::look_up;
@@ -106,11 +106,14 @@ async fn call(mut request: http::Request) -> Result<http::Response, WireError> {
     Ok(response)
 }
 
-fn to_hyper(request: &mut http::Request) -> Result<Request<Outgoing>, WireError> {
+pub(super) fn to_hyper(request: &mut http::Request) -> Result<Request<Outgoing>, WireError> {
     let url = request.url().clone();
     let target = &url[Position::BeforePath..Position::AfterQuery];
     let mut headers = copy_out(request.as_ref());
     headers.insert(CONNECTION, HeaderValue::from_static("close"));
+    if let Some(WideAuthorization(value)) = request.ext().get() {
+        headers.insert(hyper::header::AUTHORIZATION, value.clone());
+    }
     if let Ok(host) = HeaderValue::try_from(&url[Position::BeforeHost..Position::AfterPort]) {
         headers.insert(HOST, host);
     }

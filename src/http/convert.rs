@@ -88,6 +88,18 @@ pub(super) fn copy_out(from: &Headers) -> HeaderMap {
     to
 }
 
+/// An `Authorization` header with other characters than ASCII, in the extensions of a request.
+pub(super) struct WideAuthorization(pub(super) HeaderValue);
+
+/// Sets the `Authorization` header. A node's token may have any characters, but `http_types` takes only ASCII.
+pub(crate) fn authorize(request: &mut http::Request, value: String) {
+    if value.is_ascii() {
+        request.insert_header(types::AUTHORIZATION, value);
+    } else if let Ok(value) = HeaderValue::from_bytes(value.as_bytes()) {
+        request.ext_mut().insert(WideAuthorization(value));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -99,6 +111,16 @@ mod tests {
         let mut request = tide::http::Request::get("http://localhost/");
         copy_in(&from, request.as_mut());
         assert_eq!(request.header("cookie").unwrap().as_str(), "other=%C3%A9; admin_session=abc%20");
+    }
+
+    #[test]
+    fn a_token_is_sent_byte_for_byte() {
+        for value in ["Bearer plain", "Bearer pässwort"] {
+            let mut request = tide::http::Request::get("http://localhost/");
+            authorize(&mut request, value.to_owned());
+            let sent = crate::http::client::to_hyper(&mut request).unwrap();
+            assert_eq!(sent.headers()["authorization"].as_bytes(), value.as_bytes());
+        }
     }
 
     #[test]

@@ -7,6 +7,7 @@
 mod client;
 mod connection;
 mod convert;
+mod pem;
 mod server;
 mod tls;
 
@@ -16,9 +17,11 @@ pub use futures_rustls::rustls;
 
 pub use client::{CertificateName, ConnectTimeout, HyperClient, SentStatus, WireError, WireErrorKind};
 pub(crate) use client::{Wire, open};
+pub(crate) use convert::authorize;
+pub(crate) use pem::certificates_alone;
 pub use server::{Connections, ServeOptions, serve};
-pub(crate) use tls::is_certificate_for;
 pub use tls::{Identity, IdentityError, Trust};
+pub(crate) use tls::{is_certificate_for, names_in_certificate};
 
 /// A TCP stream, or TLS over it.
 pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}

@@ -8,10 +8,10 @@ use std::{
 
 use async_std::task;
 use futures_rustls::{
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject},
+    pki_types::{CertificateDer, ServerName, UnixTime},
     rustls::{
-        CertificateError, ClientConfig, DigitallySignedStruct, Error, InconsistentKeys, InvalidMessage, RootCertStore,
-        ServerConfig, SignatureScheme,
+        AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, Error, InconsistentKeys,
+        InvalidMessage, RootCertStore, ServerConfig, SignatureScheme,
         client::{
             VerifierBuilderError, WebPkiServerVerifier,
             danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
@@ -20,6 +20,14 @@ use futures_rustls::{
         server::ParsedCertificate,
     },
 };
+
+use super::pem::{certificates, private_key, with_public_half};
+
+/// The keys that ring can use. Nodes also take P-521 and RSA keys of other sizes.
+const KINDS_OF_KEYS: &str = "RSA with 2048 to 4096 bits, ECDSA with P-256 or P-384, or Ed25519";
+
+/// Browsers and Go's clients ignore the common name, too. `openssl x509 -req` makes such certificates by default.
+const NO_NAMES: &str = "the certificate names no host in its subjectAltName; the common name (CN) does not count";
 
 /// Most names of a certificate in an error message.
 const MAX_NAMES: usize = 3;
@@ -50,17 +58,37 @@ impl Identity {
         let chain = certificates(chain).map_err(IdentityError::Certificate)?;
         let no_key = "there is no private key in the file, which has to be PEM with an unencrypted key \
                       (PKCS#8, PKCS#1 or SEC1)";
-        let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| IdentityError::Key(no_key.into()))?;
+        let key = private_key(key).ok_or_else(|| IdentityError::Key(no_key.into()))?;
         let warning = date_warning(&chain);
-        let config = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).map_err(in_words)?;
-        Ok(Self { config: Arc::new(config), warning })
+        let with = |key| ServerConfig::builder().with_no_client_auth().with_single_cert(chain.clone(), key);
+        let completed = chain.first().and_then(|own| with_public_half(&key, own));
+        let config = with(key).or_else(|error| completed.and_then(|key| with(key).ok()).ok_or(error));
+        Ok(Self { config: Arc::new(config.map_err(in_words)?), warning })
     }
 }
 
 /// Whether the first certificate of `chain`, a PEM text, is for this name or address.
 pub(crate) fn is_certificate_for(chain: &[u8], host: &str) -> bool {
-    let (Ok(own), Ok(name)) = (CertificateDer::from_pem_slice(chain), ServerName::try_from(host)) else { return false };
-    ParsedCertificate::try_from(&own).is_ok_and(|own| verify_server_name(&own, &name).is_ok())
+    compare_name(chain, host) == Some(Ok(()))
+}
+
+/// The names and addresses in the first certificate of `chain`. rustls tells them only when it refuses another name.
+pub(crate) fn names_in_certificate(chain: &[u8]) -> Vec<String> {
+    match compare_name(chain, "no.such.host.invalid") {
+        Some(Err(Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. }))) => {
+            presented.iter().filter_map(|name| bare(name)).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn compare_name(chain: &[u8], host: &str) -> Option<Result<(), Error>> {
+    let chain = certificates(chain).ok()?;
+    Some(verify_server_name(&ParsedCertificate::try_from(chain.first()?).ok()?, &server_name(host)?))
+}
+
+fn server_name(host: &str) -> Option<ServerName<'_>> {
+    host.trim_matches(['[', ']']).try_into().ok()
 }
 
 fn in_words(error: Error) -> IdentityError {
@@ -69,7 +97,9 @@ fn in_words(error: Error) -> IdentityError {
         Error::InconsistentKeys(InconsistentKeys::KeyMismatch) => {
             IdentityError::Key("the key is not that of the certificate".into())
         }
-        other => IdentityError::Key(format!("the key can't be used: {other}")),
+        _ => IdentityError::Key(format!(
+            "the key can't be used; it has to be that of the certificate, and {KINDS_OF_KEYS}"
+        )),
     }
 }
 
@@ -117,6 +147,27 @@ impl Trust {
         Ok(Self { further, client: Arc::default() })
     }
 
+    /// Also accepts the first certificate of `chain`, a PEM text.
+    pub(crate) fn with_pinned(&self, chain: &[u8]) -> Self {
+        let own = certificates(chain).into_iter().flatten().take(1);
+        Self { further: self.further.iter().cloned().chain(own).collect(), client: Arc::default() }
+    }
+
+    /// Whether a server that shows `chain`, a PEM text, would be accepted as `host`. Blocks.
+    pub(crate) fn check(&self, chain: &[u8], host: &str) -> Result<(), Refusal> {
+        let refusal = |why| Refusal { why, needs_root: false };
+        let chain = certificates(chain).map_err(refusal)?;
+        let name = server_name(host).ok_or_else(|| refusal(format!("no certificate can be for {host}")))?;
+        let verifier = verifier(self.further.clone());
+        let verifier = verifier.map_err(|error| Refusal { why: error.to_string(), needs_root: true })?;
+        let verdict = verifier.verify_server_cert(&chain[0], &chain[1..], &name, &[], UnixTime::now());
+        verdict.map(drop).map_err(|error| {
+            use CertificateError::{BadSignature, UnknownIssuer};
+            let needs_root = matches!(error, Error::InvalidCertificate(UnknownIssuer | BadSignature));
+            Refusal { why: of_tls(&error), needs_root }
+        })
+    }
+
     /// The configuration for a handshake.
     pub(super) async fn client(&self) -> Client {
         let Self { further, client } = self.clone();
@@ -137,7 +188,19 @@ impl Trust {
     }
 }
 
+/// Why a certificate is not accepted.
+pub(crate) struct Refusal {
+    pub(crate) why: String,
+    /// Whether another root certificate may help.
+    pub(crate) needs_root: bool,
+}
+
 fn client_with(further: Vec<CertificateDer<'static>>) -> Client {
+    let builder = ClientConfig::builder().dangerous().with_custom_certificate_verifier(Arc::new(verifier(further)?));
+    Ok(Arc::new(builder.with_no_client_auth()))
+}
+
+fn verifier(further: Vec<CertificateDer<'static>>) -> Result<RootsOrPinned, VerifierBuilderError> {
     let system = rustls_native_certs::load_native_certs();
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(system.certs);
@@ -146,9 +209,7 @@ fn client_with(further: Vec<CertificateDer<'static>>) -> Client {
     }
     roots.add_parsable_certificates(further.iter().cloned());
     let roots = WebPkiServerVerifier::builder(Arc::new(roots)).build()?;
-    let verifier = Arc::new(RootsOrPinned { roots, pinned: further });
-    let builder = ClientConfig::builder().dangerous().with_custom_certificate_verifier(verifier);
-    Ok(Arc::new(builder.with_no_client_auth()))
+    Ok(RootsOrPinned { roots, pinned: further })
 }
 
 /// Accepts certificates that the roots have signed, and also the certificates in `tls.ca_file` themselves. The host
@@ -209,16 +270,6 @@ impl ServerCertVerifier for RootsOrPinned {
     }
 }
 
-/// The certificates of a PEM text, at least one. The error repeats nothing of the text, which may be a private key.
-fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    match found {
-        Ok(found) if found.is_empty() => Err("there is no certificate in the file, which has to be PEM".into()),
-        Ok(found) => Ok(found),
-        Err(_) => Err("the file is not PEM: a section in it is cut off or garbled".into()),
-    }
-}
-
 /// Why a handshake failed.
 pub(super) fn broken_handshake(error: &io::Error) -> String {
     match (of_io(error), error.kind()) {
@@ -247,6 +298,9 @@ fn of_tls(error: &Error) -> String {
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
             "the answer is not TLS; the port may speak plain HTTP".into()
         }
+        Error::AlertReceived(AlertDescription::HandshakeFailure) => {
+            format!("{error}; the key of its certificate has to be {KINDS_OF_KEYS}")
+        }
         other => other.to_string(),
     }
 }
@@ -261,10 +315,16 @@ fn of_certificate(error: &CertificateError) -> String {
             format!("the certificate is not valid before {}", date(*not_before))
         }
         CertificateError::UnknownIssuer => "the certificate is not signed by a trusted root".into(),
+        CertificateError::NotValidForNameContext { presented, .. } if presented.is_empty() => NO_NAMES.into(),
         CertificateError::NotValidForNameContext { expected, presented } => {
-            let hint = if presented.is_empty() { "" } else { "; use one of its names in the URL" };
-            format!("the certificate is for {}, not {}{hint}", names(presented), expected.to_str())
+            format!(
+                "the certificate is for {}, not {}; use one of its names in the URL",
+                names(presented),
+                expected.to_str()
+            )
         }
+        // A certificate of version 1 has no extensions. rustls has no variant for this error of webpki.
+        CertificateError::Other(error) if error.to_string() == "UnsupportedCertVersion" => NO_NAMES.into(),
         // Mostly `CaUsedAsEndEntity`, for a certificate that `openssl req -x509` made.
         CertificateError::Other(error) => {
             format!("the certificate is not accepted ({error}); if it is self-signed, tls.ca_file has to name it")
@@ -274,9 +334,12 @@ fn of_certificate(error: &CertificateError) -> String {
 }
 
 /// webpki writes a name as `DnsName("a.example")` or `IpAddress(127.0.0.1)`.
+fn bare(name: &str) -> Option<String> {
+    name.split(['(', ')', '"']).filter(|part| !part.is_empty()).nth(1).map(str::to_owned)
+}
+
 fn names(presented: &[String]) -> String {
-    let bare = |name: &String| name.split(['(', ')', '"']).filter(|part| !part.is_empty()).nth(1).map(str::to_owned);
-    let text: Vec<_> = presented.iter().filter_map(bare).take(MAX_NAMES).collect();
+    let text: Vec<_> = presented.iter().filter_map(|name| bare(name)).take(MAX_NAMES).collect();
     match presented.len().saturating_sub(MAX_NAMES) {
         _ if text.is_empty() => "no host at all".into(),
         0 => text.join(", "),

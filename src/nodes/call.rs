@@ -21,7 +21,7 @@ use super::{
     limits::{Deadline, Limits, Memory, Turn},
     node::Endpoint,
 };
-use crate::http::{CertificateName, ConnectTimeout, SentStatus, Trust, WireError, WireErrorKind};
+use crate::http::{CertificateName, ConnectTimeout, SentStatus, Trust, WireError, WireErrorKind, authorize};
 
 /// The header with the random id of the process that answers.
 pub const INSTANCE_HEADER: &str = "X-Keyviz-Instance";
@@ -78,7 +78,7 @@ impl Client {
             request.insert_header(headers::COOKIE, cookies);
         }
         if let Some(token) = caller.credentials.authorization_header() {
-            request.insert_header(headers::AUTHORIZATION, token);
+            authorize(&mut request, token);
         }
         request.ext_mut().insert(ConnectTimeout(self.connect_timeout));
         request.ext_mut().insert(self.trust.clone());

@@ -5,6 +5,7 @@
 //! its own requests to the nodes.
 
 mod attempts;
+mod token;
 
 use std::{
     collections::HashMap,
@@ -24,6 +25,7 @@ use serde_json::{Map, Value, json};
 use sha2::Sha256;
 
 pub(crate) use attempts::Attempts;
+pub(crate) use token::node_token;
 
 use crate::words::words;
 
@@ -78,10 +80,14 @@ pub enum NotAKey {
 
 impl SigningKey {
     /// Parses the content of a key file: 64 bytes as base64, with the standard or the URL alphabet, with or without
-    /// padding.
+    /// padding, in one line or in several.
     pub fn parse(text: &[u8]) -> Result<Self, NotAKey> {
-        let config = GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
-        let decode = |alphabet| GeneralPurpose::new(alphabet, config).decode(text.trim_ascii()).ok();
+        // As on a node: Go's decoder skips line ends, and ignores the unused bits of the last character.
+        let text = str::from_utf8(text).map_err(|_| NotAKey::NotBase64)?.trim().replace(['\r', '\n'], "");
+        let config = GeneralPurposeConfig::new()
+            .with_decode_padding_mode(DecodePaddingMode::Indifferent)
+            .with_decode_allow_trailing_bits(true);
+        let decode = |alphabet| GeneralPurpose::new(alphabet, config).decode(&text).ok();
         let bytes = decode(&STANDARD).or_else(|| decode(&URL_SAFE)).ok_or(NotAKey::NotBase64)?;
         bytes.try_into().map(Self).map_err(|bytes: Vec<u8>| NotAKey::Length(bytes.len()))
     }

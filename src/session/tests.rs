@@ -119,6 +119,17 @@ fn keys_can_have_both_alphabets_with_or_without_padding() {
 }
 
 #[test]
+fn keys_are_read_in_every_form_that_a_node_reads() {
+    let line = base64::prelude::BASE64_STANDARD.encode([0; 64]);
+    let wrapped = |width, end| format!("{}{end}{}{end}", &line[..width], &line[width..]);
+    let of_tools = [wrapped(76, "\n"), wrapped(64, "\n"), wrapped(64, "\r\n"), wrapped(87, "\n")];
+    for same in of_tools.into_iter().chain([format!("\u{a0}\u{b}{line}\u{85}"), line.replace("A==", "B==")]) {
+        assert_eq!(SigningKey::parse(same.as_bytes()), Ok(key(0)), "{same:?}");
+    }
+    assert_eq!(SigningKey::parse(wrapped(64, " ").as_bytes()), Err(NotAKey::NotBase64));
+}
+
+#[test]
 fn debug_output_hides_keys() {
     assert_eq!(format!("{:?} {:?}", keys(), key(65)), "Keys SigningKey");
 }

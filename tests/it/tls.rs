@@ -1,5 +1,6 @@
 //! TLS between clients and the daemon, and between the daemon and its nodes.
 
-mod authority;
+pub(crate) mod authority;
+mod files;
 mod listener;
 mod nodes;

@@ -5,26 +5,26 @@ use std::{fs, path::Path};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose, date_time_ymd};
 
 /// A certificate authority.
-pub(super) struct Authority {
+pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     /// Its root certificate.
-    pub(super) pem: String,
+    pub(crate) pem: String,
     key: String,
 }
 
 /// A certificate chain with its private key, both as PEM.
-pub(super) struct Pair {
-    pub(super) chain: String,
-    pub(super) key: String,
+pub(crate) struct Pair {
+    pub(crate) chain: String,
+    pub(crate) key: String,
 }
 
 impl Authority {
-    pub(super) fn new(name: &str) -> Self {
+    pub(crate) fn new(name: &str) -> Self {
         Self::of_hosts(name, &[], 2000, 4000)
     }
 
     /// An authority whose root certificate is also valid for these names and addresses.
-    pub(super) fn of_hosts(name: &str, hosts: &[&str], from: i32, to: i32) -> Self {
+    pub(crate) fn of_hosts(name: &str, hosts: &[&str], from: i32, to: i32) -> Self {
         let mut params = params(hosts, from, to);
         params.distinguished_name.push(DnType::CommonName, name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -35,19 +35,19 @@ impl Authority {
     }
 
     /// The root certificate with its key.
-    pub(super) fn own_pair(&self) -> Pair {
+    pub(crate) fn own_pair(&self) -> Pair {
         Pair { chain: self.pem.clone(), key: self.key.clone() }
     }
 
     /// A certificate for these names and addresses, valid from the beginning of one year to the beginning of another.
-    pub(super) fn pair_for_years(&self, names: &[&str], from: i32, to: i32) -> Pair {
+    pub(crate) fn pair_for_years(&self, names: &[&str], from: i32, to: i32) -> Pair {
         let params = params(names, from, to);
         let key = KeyPair::generate().unwrap();
         Pair { chain: params.signed_by(&key, &self.issuer).unwrap().pem(), key: key.serialize_pem() }
     }
 
     /// A certificate for these names and addresses that is valid now.
-    pub(super) fn pair(&self, names: &[&str]) -> Pair {
+    pub(crate) fn pair(&self, names: &[&str]) -> Pair {
         self.pair_for_years(names, 2000, 4000)
     }
 }
@@ -61,7 +61,7 @@ fn params(hosts: &[&str], from: i32, to: i32) -> CertificateParams {
 
 impl Pair {
     /// Writes `cert.pem` and `key.pem`.
-    pub(super) fn write(&self, folder: &Path) {
+    pub(crate) fn write(&self, folder: &Path) {
         fs::write(folder.join("cert.pem"), &self.chain).unwrap();
         fs::write(folder.join("key.pem"), &self.key).unwrap();
     }

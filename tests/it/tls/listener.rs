@@ -136,13 +136,19 @@ fn clients_and_commands_that_trust_the_certificate_get_answers() {
     let query = setup.daemon.command(&["query", "--format", "json", "--url", &setup.url()]);
     assert!(query.status.success(), "{}", String::from_utf8_lossy(&query.stderr));
     let by_address = format!("https://{}", setup.daemon.address);
-    for (arguments, message) in [
-        (["query", "--url", &by_address].as_slice(), "the certificate is for localhost, not 127.0.0.1"),
-        (&["query"], "use one of its names in the URL"),
-    ] {
-        let query = setup.daemon.command(arguments);
-        let printed = String::from_utf8_lossy(&query.stderr);
-        assert!(!query.status.success() && printed.contains(message), "{printed}");
+    let query = setup.daemon.command(&["query", "--url", &by_address]);
+    let printed = String::from_utf8_lossy(&query.stderr);
+    let message = "the certificate is for localhost, not 127.0.0.1; use one of its names in the URL";
+    assert!(!query.status.success() && printed.contains(message), "{printed}");
+}
+
+#[test]
+fn commands_reach_the_daemon_of_their_host_whatever_names_its_certificate_has() {
+    let setup = Setup::new(PAIR);
+    for name in ["n1.example", "*.nodes.example"] {
+        setup.replace_pair(&Authority::new("unknown").pair(&[name]));
+        let query = setup.daemon.command(&["query"]);
+        assert!(query.status.success(), "{name}: {}", String::from_utf8_lossy(&query.stderr));
     }
 }
 

@@ -94,7 +94,10 @@ fn a_node_with_an_invalid_certificate_fails_and_opens_its_breaker() {
             Some(Authority::of_hosts("another", &[here], 2000, 4000).own_pair()),
             "the certificate is not accepted (CaUsedAsEndEntity); if it is self-signed, tls.ca_file has to name it",
         ),
-        (Some(authority.own_pair()), "the certificate is for no host at all, not 127.0.0.1"),
+        (
+            Some(authority.own_pair()),
+            "the certificate names no host in its subjectAltName; the common name (CN) does not count",
+        ),
         (None, "the answer is not TLS; the port may speak plain HTTP"),
     ] {
         let address = node(1, pair.as_ref());
