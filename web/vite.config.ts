@@ -4,8 +4,9 @@ import { defineConfig } from "vite";
 const daemon = process.env.KEYVIZ_DAEMON ?? "http://127.0.0.1:8090";
 const proxy = { "/admin/api": daemon };
 
-export default defineConfig({
-  base: "/admin/keyviz/",
+export default defineConfig(({ command }) => ({
+  // The built page names its files relative to itself, because a proxy may serve it under any path.
+  base: command === "build" ? "./" : "/admin/keyviz/",
   build: {
     target: "es2022",
     // Popovers need browsers from 2024 or later. These also know `light-dark`.
@@ -20,4 +21,4 @@ export default defineConfig({
   worker: { format: "es" },
   server: { proxy },
   preview: { proxy },
-});
+}));

@@ -7,6 +7,7 @@ mod notes;
 mod observe;
 #[cfg(feature = "page")]
 mod page;
+mod prefix;
 mod questions;
 mod report;
 mod sign_in;
@@ -19,7 +20,7 @@ use std::{
 
 use async_std::io;
 use futures_util::{AsyncReadExt, TryStreamExt, stream};
-use tide::{Body, Middleware, Next, Redirect, Request, Response, Server, StatusCode, http::headers::HeaderValue};
+use tide::{Body, Middleware, Next, Request, Response, Server, StatusCode, http::headers::HeaderValue};
 
 pub use self::questions::ask_all;
 pub use crate::daemon::{Applied, Builder, Candidate, Service};
@@ -150,8 +151,8 @@ pub fn app(service: Arc<Service>) -> Server<Arc<Service>> {
     for path in [PAGE_PATH, ASSET_ROUTE] {
         app.at(path).get(|request| answer(request, async |_| Err(ApiError::not_found(NO_PAGE))));
     }
-    app.at(PAGE_PATH_WITHOUT_SLASH).get(Redirect::new(PAGE_PATH));
-    app.at("/").get(Redirect::new(PAGE_PATH));
+    app.at(PAGE_PATH_WITHOUT_SLASH).get(prefix::redirect_to_page);
+    app.at("/").get(prefix::redirect_to_page);
     app
 }
 
@@ -264,9 +265,10 @@ impl Middleware<State> for ApiMiddleware {
             _ if SIGN_IN_ROUTES.contains(&route) => "POST",
             _ => "GET, HEAD",
         };
+        let not_found = prefix::not_found(&request);
         let mut response = match refusal(&request, allowed, &active).await {
             Some(error) => error.into_response(),
-            None => with_message(next.run(request).await),
+            None => with_message(next.run(request).await, not_found),
         };
         if response.status() == StatusCode::MethodNotAllowed {
             response.insert_header("Allow", allowed);
@@ -299,12 +301,12 @@ async fn refusal(request: &Request<State>, allowed: &str, active: &Active) -> Op
 }
 
 /// Adds a message to tide's own error answers, which are empty. If a handler failed, the log says why.
-fn with_message(mut response: Response) -> Response {
+fn with_message(mut response: Response, not_found: String) -> Response {
     let error = if let Some(error) = response.take_error() {
         log::error!("a handler failed: {error}");
         ApiError::new(500, ErrorCode::Internal, "the daemon could not answer; its log says why")
     } else if response.status() == StatusCode::NotFound && response.is_empty() != Some(false) {
-        ApiError::not_found("there is nothing at this path; the web page is at /admin/keyviz/")
+        ApiError::not_found(not_found)
     } else {
         return response;
     };

@@ -67,18 +67,22 @@ pub(super) async fn metrics(request: Request<State>) -> Result<Response, ApiErro
     Ok(Response::builder(StatusCode::Ok).content_type(format.media_type()).body(body).build())
 }
 
-/// Whether a program on this host asks for itself. A proxy on this host also connects from loopback, but for anybody.
-/// Proxies give themselves away: they name the client in a header, keep the name that it asked for, or, as nginx does
-/// unless told otherwise, speak HTTP/1.0. Prometheus and curl do none of this.
+/// Whether a program on this host asks for itself. A proxy on this host also connects from loopback, but for anybody. If it does
+/// not give itself away otherwise, it keeps the name that its client asked for.
 fn is_from_this_host(request: &Request<State>) -> bool {
+    peer_ip(request).is_some_and(|ip| ip.to_canonical().is_loopback())
+        && is_loopback(request.url().host().as_ref())
+        && !is_from_proxy(request)
+}
+
+/// Proxies name the client in a header, or speak HTTP/1.0, as nginx does unless told otherwise. Browsers, Prometheus and curl do
+/// neither.
+pub(super) fn is_from_proxy(request: &Request<State>) -> bool {
     let of_proxies = |name: &HeaderName| {
         let name = name.as_str();
         ["forwarded", "via", "x-real-ip"].contains(&name) || name.starts_with("x-forwarded-")
     };
-    peer_ip(request).is_some_and(|ip| ip.to_canonical().is_loopback())
-        && is_loopback(request.url().host().as_ref())
-        && request.version() != Some(Version::Http1_0)
-        && !request.header_names().any(of_proxies)
+    request.version() == Some(Version::Http1_0) || request.header_names().any(of_proxies)
 }
 
 fn has_token(request: &Request<State>, active: &Active) -> bool {

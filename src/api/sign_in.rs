@@ -22,7 +22,7 @@ use super::{
     error::{ApiError, ErrorCode, json},
     guard,
     hosts::is_loopback,
-    peer_ip, session,
+    peer_ip, prefix, session,
 };
 use crate::{
     config::AuthMode,
@@ -66,7 +66,7 @@ pub(super) async fn login(mut request: Request<State>) -> Result<Response, ApiEr
     if answer.as_ref().is_err_and(|unanswered| !unanswered.reached_a_node) {
         request.state().sign_ins.take_back(client);
     }
-    answer.map_err(|unanswered| unanswered.error)
+    answer.map(|response| below_prefix(response, &request)).map_err(|unanswered| unanswered.error)
 }
 
 /// `/admin/api/v1/auth/logout`
@@ -82,7 +82,16 @@ pub(super) async fn logout(mut request: Request<State>) -> Result<Response, ApiE
         nodes.truncate(1);
     }
     let answer = post(&nodes, LOGOUT_PATH, (CSRF_HEADER, csrf), &[], &context, &redactor).await;
-    answer.map_err(|unanswered| unanswered.error)
+    answer.map(|response| below_prefix(response, &request)).map_err(|unanswered| unanswered.error)
+}
+
+/// Moves the cookies to the path at which the browser sees this daemon.
+fn below_prefix(mut response: Response, request: &Request<State>) -> Response {
+    let prefix = prefix::of(request);
+    for cookie in response.remove_header("Set-Cookie").iter().flatten() {
+        response.append_header("Set-Cookie", prefix::moved_cookie(cookie.as_str(), &prefix));
+    }
+    response
 }
 
 /// The JSON that a client sends. Refuses requests from other websites.

@@ -101,6 +101,21 @@ pub(super) fn parse_metrics_url(text: &str) -> Result<AdminUrl, String> {
     Ok(AdminUrl(text.to_owned()))
 }
 
+/// Parses the URL of this daemon, with the path under which a proxy serves it.
+pub(super) fn parse_public_url(text: &str) -> Result<Url, String> {
+    let url = parse_with_path(text)?;
+    // The path becomes a part of cookies and redirects. The parser would silently resolve `..` and encode other characters.
+    let path = text.splitn(4, '/').nth(3).unwrap_or_default();
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._~".contains(c);
+    if !path.split_terminator('/').all(|part| !["", ".", ".."].contains(&part) && part.chars().all(is_plain)) {
+        return Err("may have only a path without special characters, such as \"https://ops.example/keyviz\"".into());
+    }
+    if url.path().contains("/admin/keyviz") {
+        return Err("has the path of the page, which the daemon adds itself; end it before /admin/keyviz".into());
+    }
+    parse_with_path(text.trim_end_matches('/'))
+}
+
 fn parse_with_path(text: &str) -> Result<Url, String> {
     let authority = text.find("://").map_or(0, |scheme| scheme + 3);
     let (node, path) = text.split_at(text[authority..].find('/').map_or(text.len(), |path| authority + path));

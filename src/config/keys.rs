@@ -8,8 +8,8 @@ use toml::de::DeValue;
 use super::{
     AuthMode, Config, Dedupe, Loaded, NodeSource, Record,
     kind::{
-        ADMIN_URL, COUNT, FILE, FILTER, FLAG, HOSTS, LISTEN, METRICS_URL, NAME, NODE_URL, PEERS, RAFT, SOCKET, STEP,
-        ValueError, choice, duration, size,
+        ADMIN_URL, COUNT, FILE, FILTER, FLAG, HOSTS, LISTEN, METRICS_URL, NAME, NODE_URL, PEERS, PUBLIC_URL, RAFT,
+        SOCKET, STEP, ValueError, choice, duration, size,
     },
 };
 
@@ -151,9 +151,9 @@ keys! {
     "server.metrics_user_keys" in additions.metrics_user_keys: FLAG, Live,
         "Lets alerts say which key is hot, such as `session:42`. Everybody who can read `/metrics`, uses Prometheus or \
          gets an alert then sees such keys. Without it, alerts name only the key range.";
-    "server.public_url" in additions.public_url: NODE_URL, Live,
-        "Where people reach the web page, such as `https://n1.example:8090`. Alerts link to it. Its host is also a valid \
-         name in `Host` headers.";
+    "server.public_url" in additions.public_url: PUBLIC_URL, Live,
+        "Where people reach the web page, such as `https://n1.example:8090`, or `https://ops.example/keyviz` behind a \
+         proxy that removes this path. Alerts link to it. Its host is also a valid name in `Host` headers.";
     "server.allowed_hosts" in config.server.allowed_hosts: HOSTS, Live,
         "More names for this host that requests may have in their `Host` header, such as the name of a proxy in \
          front. A request with an unknown name gets 421. This protects the API from DNS rebinding.";

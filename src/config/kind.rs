@@ -15,7 +15,10 @@ use url::Url;
 
 use super::{
     AdminUrl, PeerEntry, RaftAddress, Step,
-    address::{parse_admin_url, parse_entry, parse_host, parse_listen, parse_metrics_url, parse_node_url, parse_raft},
+    address::{
+        parse_admin_url, parse_entry, parse_host, parse_listen, parse_metrics_url, parse_node_url, parse_public_url,
+        parse_raft,
+    },
     problem::{most_similar, printable, quote},
 };
 use crate::text::is_unsafe;
@@ -266,6 +269,9 @@ pub(super) const NODE_URL: Kind<Option<Url>> = Kind::text(
     |text| unless_empty(text, parse_node_url),
     |url| url.as_ref().map_or("", Url::as_str).trim_end_matches('/').into(),
 );
+
+pub(super) const PUBLIC_URL: Kind<Option<Url>> =
+    Kind::text("a URL", |text| unless_empty(text, parse_public_url), NODE_URL.show);
 
 pub(super) const ADMIN_URL: Kind<Option<AdminUrl>> =
     Kind::text("a URL", |text| unless_empty(text, parse_admin_url), |url| url.as_ref().map_or("", |url| &url.0).into());

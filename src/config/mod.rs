@@ -72,7 +72,7 @@ pub(crate) struct Additions {
     pub(crate) local_name: String,
     /// `server.metrics_user_keys`: whether `/metrics` may name user keys.
     pub(crate) metrics_user_keys: bool,
-    /// `server.public_url`: where people reach the web page, for links in alerts. Scheme, host and port alone.
+    /// `server.public_url`: where people reach the web page, for links in alerts. Its path is the prefix of a proxy.
     pub(crate) public_url: Option<Url>,
     /// `node_metrics.url`: where the nodes have their metrics. `None`: they are not read.
     pub(crate) node_metrics_url: Option<AdminUrl>,

@@ -34,7 +34,11 @@ fn check_accepted(text: &str, loaded: &Loaded) {
     assert_eq!(violations(&loaded.config), [""; 0], "{:?}", loaded.config);
     let effective = loaded.effective();
     let public_url = effective["server"]["public_url"].as_str().unwrap();
-    assert!(public_url.is_empty() || is_plain(&public_url.parse().unwrap()), "{public_url}");
+    if !public_url.is_empty() {
+        let url: Url = public_url.parse().unwrap();
+        let has_plain_path = url.path().chars().all(|c| c.is_ascii_alphanumeric() || "/-._~".contains(c));
+        assert!(has_plain_path && !url.path().contains("//") && is_plain(&url.join("/").unwrap()), "{public_url}");
+    }
     check_kept(text, &effective);
     let printed = effective_toml(loaded);
     let again = load(&printed, None).map(|loaded| (loaded.effective(), loaded.config));

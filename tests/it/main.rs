@@ -62,6 +62,7 @@ mod oracle;
 mod page;
 mod peer_answer_oracle;
 mod peer_answer_properties;
+mod prefix;
 mod query_oracle;
 mod query_properties;
 mod questions;

@@ -52,8 +52,8 @@ mod built_in {
     /// The files that the page's HTML names.
     fn assets(daemon: &Daemon) -> Vec<String> {
         let html = ask(daemon, PAGE, &[]).text();
-        let named = html.split('"').filter(|text| text.starts_with("/admin/keyviz/assets/"));
-        named.map(str::to_owned).collect()
+        let named = html.split('"').filter(|text| text.starts_with("./assets/"));
+        named.map(|path| path.replacen("./", PAGE, 1)).collect()
     }
 
     fn extension(path: &str) -> &str {
@@ -98,7 +98,7 @@ mod built_in {
         let html = ask(&daemon(), PAGE, &[]).text();
         for script in html.split("<script").skip(1) {
             let (attributes, rest) = script.split_once('>').unwrap();
-            assert!(attributes.contains("src=\"/admin/keyviz/assets/"), "{attributes}");
+            assert!(attributes.contains("src=\"./assets/"), "{attributes}");
             assert!(rest.trim_start().starts_with("</script>"), "{rest}");
         }
         assert!(!html.contains("<style") && !html.contains("style=") && !html.contains("://"), "{html}");

@@ -91,7 +91,7 @@ fn any_membership() -> impl Strategy<Value = Membership> {
 
 fn any_additions() -> impl Strategy<Value = Additions> {
     let url = |texts| prop::option::of(prop::sample::select(texts).prop_map(|text: &str| text.parse().unwrap()));
-    let public = url(vec!["https://n1.example:8090", "http://[::1]"]);
+    let public = url(vec!["https://n1.example:8090", "http://[::1]", "https://ops.example/a/keyviz"]);
     let node_metrics = vec!["http://127.0.0.1:9090/metrics", "https://[::1]/a/b", "http://{host}/m"];
     let node_metrics = prop::sample::select(node_metrics).prop_map(|text| address::parse_metrics_url(text).unwrap());
     let record = prop::sample::select(vec![Record::Auto, Record::Always]);

@@ -47,7 +47,11 @@ export interface FromWorker {
   answer: Answer;
 }
 
-export const API = "/admin/api/v1/keyviz";
+/** The path under which a proxy serves the daemon, such as "/keyviz". Usually it is empty. */
+const PREFIX = /^(.*)\/admin\/keyviz\//.exec(globalThis.location?.pathname ?? "")?.[1] ?? "";
+
+export const ADMIN_API = `${PREFIX}/admin/api/v1`;
+export const API = `${ADMIN_API}/keyviz`;
 
 export function matrixUrl({ series, node, compare, byKey, from, to }: Ask): string {
   const query = new URLSearchParams({ series });

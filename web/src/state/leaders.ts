@@ -1,6 +1,7 @@
 /** Knows the current leader of each Raft group. */
 
 import { computed, signal } from "@preact/signals";
+import { ADMIN_API } from "../data/request";
 import type { Leader } from "../text/groups";
 import { hostOf, termKey } from "../text/groups";
 import { follow } from "./follow";
@@ -28,7 +29,7 @@ export const leaders = computed(() => {
 export function followLeaders(): void {
   follow<Cluster>(
     () => matrix.value?.groups && "",
-    () => "/admin/api/v1/cluster",
+    () => `${ADMIN_API}/cluster`,
     (answer) => {
       groups.value = answer?.groups ?? [];
     },

@@ -1,7 +1,7 @@
 /** Signing in and out. The daemon passes both on to the node on its host. The browser keeps the session as a cookie. */
 
 import type { Failure } from "../data/request";
-import { getJson } from "../data/request";
+import { ADMIN_API, getJson } from "../data/request";
 import { causeProblem, NOT_ACCEPTED, NOT_KEPT, signInProblem } from "../text/failures";
 import { loadConfig } from "./config";
 import { askForFindings } from "./findings";
@@ -32,6 +32,6 @@ export const csrfToken = () => /(?:^|; )admin_csrf=([^;]+)/.exec(document.cookie
 
 /** Returns null if the request succeeded. */
 async function post(action: "login" | "logout", request: RequestInit): Promise<Failure | null> {
-  const answer = await getJson(`/admin/api/v1/auth/${action}`, { ...request, method: "POST" });
+  const answer = await getJson(`${ADMIN_API}/auth/${action}`, { ...request, method: "POST" });
   return "failure" in answer ? answer.failure : null;
 }
