@@ -25,11 +25,19 @@ const EXIT_CODES: &str = "\
 Exit codes:
   0   done
   1   failed; check: the file has problems; peers: a node did not answer;
-      findings: there is a warning;
+      findings: there is a warning; init: a problem remains;
       reload: the file was refused; status: something needs attention;
       reload, status: no daemon answered
   2   wrong usage, or a file that can't be read
   78  run: the configuration can't be used";
+
+const INIT_EXAMPLES: &str = "\
+Examples:
+  sudo keyviz-fanout init
+  sudo keyviz-fanout init --write --ca-file ca.crt
+  sudo keyviz-fanout init --write --listen 0.0.0.0:8090 --tls-cert n1.crt --tls-key n1.key
+
+Your comments and values stay. Run it again after the nodes' key or the certificate has changed.";
 
 const QUERY_EXAMPLES: &str = "\
 Examples:
@@ -67,6 +75,8 @@ Examples:
 pub(super) enum Command {
     /// Serve until SIGTERM or Ctrl-C (the default)
     Run,
+    /// Find the node on this host, and show the edit of the configuration file that fits it; --write makes the edit
+    Init(InitArgs),
     /// Check a configuration file, and print each problem as path:line:column: key: message
     Check(CheckArgs),
     /// Serve a simulated cluster; this needs no node and no file
@@ -97,6 +107,29 @@ pub(super) enum Command {
     Reload(ControlArgs),
     /// Check the daemon and its nodes now, and print what is wrong; exits with 0 only if all is well
     Status(ControlArgs),
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = INIT_EXAMPLES)]
+pub(super) struct InitArgs {
+    /// Make the edit, give the service its copies of keys and certificates, and wait until the daemon uses them
+    #[arg(long)]
+    pub(super) write: bool,
+    /// The process of the node [default: the only one of root that listens on its --adminListen]
+    #[arg(long, value_name = "PID")]
+    pub(super) pid: Option<u32>,
+    /// The certificate of the CA that has signed those of the nodes, as PEM
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub(super) ca_file: Option<PathBuf>,
+    /// Serve the page and the other daemons over HTTPS at this address, such as 0.0.0.0:8090; this restarts the service
+    #[arg(long, value_name = "ADDR", requires_all = ["tls_cert", "tls_key"])]
+    pub(super) listen: Option<SocketAddr>,
+    /// The certificate for --listen, as PEM; that of the node on this host fits
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires_all = ["listen", "tls_key"])]
+    pub(super) tls_cert: Option<PathBuf>,
+    /// The private key of --tls-cert, as PEM
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires_all = ["listen", "tls_cert"])]
+    pub(super) tls_key: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]

@@ -301,6 +301,11 @@ pub(super) fn ask_control<T: DeserializeOwned>(
     Ok((answer, parsed))
 }
 
+/// The control socket of the daemon that runs with this configuration file, if there can be one.
+pub(super) fn control_socket(file: &Path) -> Option<PathBuf> {
+    find_socket(ConfigFile::read(Some(file)).ok()?).ok().map(|(socket, _)| socket)
+}
+
 /// The path of the socket, and a hint for the user in case no daemon answers.
 fn find_socket(file: Option<ConfigFile>) -> Result<(PathBuf, String)> {
     let Some(file) = file else {

@@ -6,6 +6,7 @@ pub mod check;
 mod client;
 mod compare;
 mod days;
+mod init;
 mod keys;
 mod logging;
 mod note;
@@ -74,6 +75,7 @@ pub fn main() -> ExitCode {
         Command::Demo(args) => run::demo(&args),
         Command::Open(args) => run::open(&args),
         Command::Check(args) => check(&args, config),
+        Command::Init(args) => init::init(&args, config),
         Command::Login(args) => session::login(&args, config),
         Command::Query(args) => ask::query(&args, config),
         Command::Findings(args) => ask::findings(&args, config),

@@ -41,6 +41,7 @@ mod hot_keys;
 mod http_client;
 mod http_server;
 mod incident;
+mod init;
 mod interface;
 mod listener;
 mod login;
