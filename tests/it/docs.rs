@@ -20,6 +20,16 @@ fn every_configuration_example_is_valid() {
 }
 
 #[test]
+fn the_daemon_in_a_pod_listens_where_the_kubelet_and_prometheus_ask() {
+    let guide = fs::read_to_string("docs/containers.md").unwrap();
+    let text = guide.split_once("config.toml: |\n").unwrap().1.split_once("---").unwrap().0;
+    let server = load(text, None).unwrap().config.server;
+    assert!(server.listen.ip().is_unspecified() && server.metrics_token_file.is_some());
+    let probe = guide.lines().find(|line| line.contains("httpGet")).unwrap();
+    assert!(probe.contains("scheme: HTTPS") && !probe.contains("host:"), "{probe}");
+}
+
+#[test]
 fn every_reason_and_every_warning_is_documented() {
     let guide = fs::read_to_string("docs/http-api.md").unwrap();
     let codes = Reason::ALL.iter().map(ToString::to_string).chain(WarningCode::ALL.iter().map(ToString::to_string));
