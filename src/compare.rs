@@ -275,15 +275,11 @@ impl Pair {
     fn coverage(&self, context: &Context, query: &ComparisonQuery, fanout: &FanoutBlock) -> [Coverage; 2] {
         let ([now, before], snapshot) = (&self.answers, &context.snapshot);
         let nobody = Answers::<()>::nobody().into_block();
+        // The earlier table has columns whose partners are still to come.
+        let end_before = now.table.ends.last().map_or(0, |end| end - self.shift_ms + 1);
         [
             Coverage::new(now, Made::Recorded, snapshot, fanout, query.matrix.to_unix_ms),
-            Coverage::new(
-                before,
-                Made::Recorded,
-                snapshot,
-                &nobody,
-                Some(before.table.ends.last().copied().unwrap_or_default()),
-            ),
+            Coverage::new(before, Made::Recorded, snapshot, &nobody, Some(end_before)),
         ]
     }
 

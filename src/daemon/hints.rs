@@ -41,17 +41,11 @@ pub(super) struct Checked<'a> {
 impl Checked<'_> {
     /// The one that hides most comes first.
     pub(super) fn hints(&self) -> Vec<Hint> {
-        let hints = [
-            self.admin_listener(),
-            self.certificates(),
-            self.counting(),
-            self.signing_key(),
-            self.hot_keys(),
-            self.own_metrics(),
-            self.other_metrics(),
-            self.labels(),
-        ];
-        hints.into_iter().flatten().collect()
+        let signing_key = self.signing_key();
+        // Without the key, nothing is recorded, and its step sets up the metrics, too.
+        let metrics = if signing_key.is_some() { [None, None] } else { [self.own_metrics(), self.other_metrics()] };
+        let first = [self.admin_listener(), self.certificates(), self.counting(), signing_key, self.hot_keys()];
+        first.into_iter().chain(metrics).chain([self.labels()]).flatten().collect()
     }
 
     fn admin_listener(&self) -> Option<Hint> {
@@ -116,7 +110,9 @@ impl Checked<'_> {
         }
         let snapshot = &self.active.snapshot;
         let listen = snapshot.listen.unwrap_or(snapshot.config.server.listen);
-        let hosts = if listen.ip().is_loopback() { "on each host" } else { "on their hosts" };
+        // Without an error, this daemon has not even tried: its own listener is not safe for sessions.
+        let is_ready = !listen.ip().is_loopback() && lacking.iter().all(|state| state.error.is_some());
+        let hosts = if is_ready { "on their hosts" } else { "on each host" };
         let text = format!(
             "{lack} Daemons that reach each other pass them on, so no node needs another flag. Run this {hosts}, with the \
              node's certificate (--adminTLSCertFile, ADMIN_TLS_CERT_FILE) and its key. It opens port {}:",

@@ -83,7 +83,7 @@ impl Coverage {
         block: &FanoutBlock,
         to_unix_ms: Option<i64>,
     ) -> Self {
-        let columns = Columns::new(answer, made, snapshot.clock().now_ms());
+        let columns = Columns::new(answer, made, snapshot.clock().now_ms(), to_unix_ms);
         let (roster, is_now) = (&answer.roster, is_until_now(snapshot, to_unix_ms));
         let current: Vec<_> = snapshot.each_once().into_iter().map(|node| (roster.number_of(&node), node)).collect();
         let mut nodes = Vec::new();
@@ -111,7 +111,7 @@ impl Coverage {
             }
         }
         // Without any column, nothing is known of anybody.
-        nodes.retain(|node| (node.is_member || !node.gaps.is_empty()) && (is_now || !answer.table.ends.is_empty()));
+        nodes.retain(|node| (node.is_member || !node.gaps.is_empty()) && (is_now || columns.count > 0));
         nodes.sort_by(|a, b| a.node.cmp(&b.node));
         Self(nodes)
     }
@@ -182,7 +182,7 @@ impl Coverage {
 struct Columns<'a> {
     answer: &'a history::Answer,
     step_ms: i64,
-    /// Without a last one that is not over.
+    /// Without those after the wanted time, and without a last one that is not over.
     count: usize,
     /// Whether nodes may still report the last ones.
     may_be_late: bool,
@@ -191,11 +191,12 @@ struct Columns<'a> {
 }
 
 impl<'a> Columns<'a> {
-    fn new(answer: &'a history::Answer, made: Made, now_ms: i64) -> Self {
+    fn new(answer: &'a history::Answer, made: Made, now_ms: i64, to_unix_ms: Option<i64>) -> Self {
         let (table, step_ms) = (&answer.table, answer.step_ms.unwrap_or_default());
+        let ends = &table.ends[..table.ends.partition_point(|end| to_unix_ms.is_none_or(|to| *end < to))];
         // A wide column has no nodes until all its windows are recorded.
-        let count = table.ends.len() - usize::from(table.nodes.last().is_some_and(Vec::is_empty));
-        let is_recent = table.ends.last().is_some_and(|end| now_ms.saturating_sub(*end) <= 3 * step_ms);
+        let count = ends.len() - usize::from(table.nodes[..ends.len()].last().is_some_and(Vec::is_empty));
+        let is_recent = ends.last().is_some_and(|end| now_ms.saturating_sub(*end) <= 3 * step_ms);
         let is_beginning =
             table.ends.first().is_some_and(|first| answer.oldest.is_none_or(|oldest| *first < oldest + step_ms));
         let is_matrix = made != Made::Keys;

@@ -236,12 +236,12 @@ impl Sources {
         Err(message)
     }
 
-    /// Remembers the outcome, and logs when a source begins to need attention, and when that ends.
+    /// Remembers the outcome, and logs when a source begins to need attention, when its cause changes, and when that ends.
     fn note(&self, snapshot: &Snapshot, key: Key, node: String, outcome: Result<Option<Way>, Problem>) {
         let mut all = self.known();
         let (before, unknown) = (all.remove(&key), SourceState::unknown(&key, node));
-        let (needed_attention, has_answered, way) =
-            before.map_or((false, false, None), |known| (known.state.needs_attention, known.has_answered, known.way));
+        let logged = before.as_ref().filter(|known| known.state.needs_attention).map(|known| known.state.cause);
+        let (has_answered, way) = before.map_or((false, None), |known| (known.has_answered, known.way));
         let (state, way) = match outcome {
             Ok(way) => (SourceState { ok: true, ..unknown }, way),
             Err(Problem { message, cause, needs_attention }) => {
@@ -259,10 +259,10 @@ impl Sources {
         };
         let (what, node) = (key.0.noun(), escape(&state.node));
         match &state.error {
-            Some(error) if state.needs_attention && !needed_attention => {
+            Some(error) if state.needs_attention && logged != Some(state.cause) => {
                 log::warn!("can't read the {what} of {node}: {error}");
             }
-            None if needed_attention && state.ok => log::info!("{node} tells its {what} again"),
+            None if logged.is_some() && state.ok => log::info!("{node} tells its {what} again"),
             _ => {}
         }
         let (has_answered, asked) = (has_answered || state.ok, (Instant::now(), snapshot.generation));
@@ -307,6 +307,7 @@ impl Problem {
         let has_none = |(way, failure): &(&Way, Failure)| is_daemon(way) && failure.status == Some(404);
         let sentence = |failed: &(&Way, Failure)| match failed {
             (way, _) if has_none(failed) => format!("{way} is older, or has no node_metrics.url"),
+            (way, Failure { reason: Reason::Refused, .. }) => format!("{way} refuses the connection"),
             (way, failure) => format!("{way}: {}", failure.said.as_ref().unwrap_or(&failure.message)),
         };
         // Nothing is broken if the configuration has no such way any more, or if the other daemon was replaced by an older one.

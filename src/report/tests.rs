@@ -1,5 +1,7 @@
 //! The story of a finding.
 
+use serde_json::json;
+
 use super::Story;
 use crate::{
     findings::{
@@ -133,10 +135,16 @@ fn what_was_not_recorded_is_not_told_as_nothing() {
         row.raft_group_ids = Identities::constant(1, 93);
         row.leader_terms = Identities::constant(1, 93);
     }
-    let text = told(&Story { notes: None, ..story(finding, traffic) });
+    let gaps = json!([{"from_unix_ms": START, "to_unix_ms": START + 10 * MINUTE}]);
+    let node =
+        |node: &str, gaps| json!({"node": node, "entry": null, "is_member": true, "included": true, "gaps": gaps});
+    let coverage =
+        serde_json::from_value(json!([node("n1", json!([])), node("n2", gaps), node("n3", json!([]))])).unwrap();
+    let text = told(&Story { notes: None, coverage, ..story(finding, traffic) });
     for part in [
         "█???█",
         "? not recorded",
+        "- The counts are from 3 of 3 nodes. n2 is missing from 11:00 to 11:10.\n",
         "- **11:00** Only 2 of 3 nodes are in the counts until 11:10: rates can be too low.\n",
         "- **11:48** Nothing is recorded until 11:55.\n",
     ] {

@@ -4,6 +4,7 @@
 mod access;
 mod clocks;
 mod commands;
+mod coverage;
 mod days;
 mod faults;
 mod files;

@@ -29,6 +29,25 @@ async function open(answers: Recorded, hash = ""): Promise<{ page: Page; asked: 
 const days = (page: Page) => page.getByRole("region", { name: "Recorded days" });
 
 describe("the history", () => {
+  test("says how many nodes are in the keys of a recorded time, and names the missing one", async () => {
+    const answers = recorded();
+    const [from, to] = [answers.now - 2 * HOUR, answers.now - HOUR];
+    const coverage = ["n1", "n2", "n3"].map((node) => {
+      const gaps = node === "n3" ? [{ from_unix_ms: to - 10 * MINUTE, to_unix_ms: to }] : [];
+      return { node, entry: `${node}:8080`, is_member: true, included: gaps.length === 0, gaps };
+    });
+    const { page } = await open({ ...answers, coverage }, `#by=key&range=${from}-${to}`);
+    await page.getByText("2 of 3 nodes", { exact: true }).waitFor();
+    await page.getByText("n3 is missing in this picture").first().waitFor();
+    const lines = await page.getByRole("region", { name: "Nodes" }).getByRole("listitem").allInnerTexts();
+    expect(lines.map((line) => /^(n\d).*?(missing \d|$)/s.exec(line)?.slice(1))).toEqual([
+      ["n3", "missing 2"],
+      ["n1", ""],
+      ["n2", ""],
+    ]);
+    await expectAccessible(page, "keys without one node");
+  });
+
   test("leads to any recorded hour with two clicks", async () => {
     const answers = recorded();
     const { page, asked } = await open(answers);

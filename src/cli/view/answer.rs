@@ -294,8 +294,9 @@ pub(in crate::cli) fn warnings_with(answer: &Answer, coverage: &Coverage) -> Vec
 pub(super) fn node_problems(fanout: &FanoutBlock, coverage: &Coverage) -> Vec<String> {
     let mut lines = missing_nodes(fanout);
     // About a recorded time, only the nodes are asked that lack in it. How many of them answer says nothing about the cluster.
-    if let Some(first) = lines.first_mut().filter(|_| fanout.expected + fanout.unlisted.len() < coverage.members()) {
-        "Cluster view degraded — nodes that may have more than the history do not respond".clone_into(first);
+    let count = coverage.count().filter(|_| fanout.expected + fanout.unlisted.len() < coverage.members());
+    if let Some((first, count)) = lines.first_mut().zip(count) {
+        *first = format!("Cluster view degraded — {count} are in it");
     }
     lines.extend(coverage.missing(instant));
     lines.extend(unlisted(&fanout.unlisted));

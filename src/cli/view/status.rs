@@ -229,7 +229,7 @@ fn recorders(Status { running, .. }: &Status) -> Option<String> {
 
 /// Of which nodes findings can say what is slow.
 fn latency(Status { running, sources, .. }: &Status) -> String {
-    let Recording { dir, node_metrics, others, .. } = &running.history;
+    let Recording { dir, missing, node_metrics, others, .. } = &running.history;
     let all = || sources.iter().filter(|state| state.source == SourceKind::Metrics);
     let (known, count) = (names(all().filter(|state| state.ok)), all().count());
     match node_metrics {
@@ -237,6 +237,7 @@ fn latency(Status { running, sources, .. }: &Status) -> String {
             "not known; set history.dir and node_metrics.url".to_owned()
         }
         _ if dir.is_none() && others.is_empty() => "not known; set history.dir".to_owned(),
+        _ if missing.is_some() && others.is_empty() => "not known, because nothing is recorded".to_owned(),
         NodeMetrics { is_set: false, .. } if count == 0 => "not known; set node_metrics.url".to_owned(),
         // An earlier daemon does not tell each node.
         NodeMetrics { error: Some(error), .. } if count == 0 => format!("not known for all nodes: {error}"),

@@ -26,6 +26,8 @@ export interface Recorded {
   splitAt?: number;
   /** No node answers. */
   isDown?: boolean;
+  /** The nodes in the time of each answer. */
+  coverage?: object[];
 }
 
 /** Answers all questions for a picture in place of the daemon. Returns the list of the queries. */
@@ -77,6 +79,7 @@ function matrixOf(recorded: Recorded, query: URLSearchParams) {
       events: events.filter(({ unix_ms }) => unix_ms >= start && unix_ms < end),
       leaders,
     },
+    coverage: recorded.coverage,
     ...(byKey && { approximate: true }),
   };
 }

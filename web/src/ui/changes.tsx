@@ -17,7 +17,7 @@ export function Changes({ matrix }: { matrix: Matrix }) {
   const { changes = [], rate: now, rate_before: before, coverage_before: then } = matrix.comparison ?? {};
   const speed = (value: number) => rate(matrix.series, value, 1000);
   const isKnown = typeof now === "number" && typeof before === "number";
-  const gaps = gapTexts([...(matrix.coverage ?? []), ...(then ?? [])], isUtc());
+  const gaps = [...gapTexts(matrix.coverage, isUtc()), ...gapTexts(then, isUtc()).map((text) => `Before, ${text}`)];
   return (
     <Card
       title="What has changed"

@@ -33,7 +33,8 @@ const latency = computed<Latency | null>(() => {
   const times = commands.value?.column_unix_ms ?? [];
   return command
     ? {
-        command: command.command + measuredOn.value,
+        // There is room for one short name.
+        command: command.command + (measuredOn.value.length > 8 ? " (partly)" : measuredOn.value),
         isSlow: main.value?.kind === "slow",
         values: times.map((time, at) => ({ time, ms: command.median_ms[at] ?? null })),
       }
