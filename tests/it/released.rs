@@ -200,7 +200,9 @@ fn the_names_of_the_first_version() {
     assert_eq!(accepted.get(), 0);
     let _: http::NotRoots = http::Trust::with_roots(b"").unwrap_err();
 
-    let node = json!({ "node": "a:1", "ok": false, "role": "peer", "reason": "deadline", "error": "too slow" });
+    let node = json!({
+        "node": "a:1", "ok": false, "role": "peer", "reason": "deadline", "warnings": [], "duration_ms": 2000.0, "bytes": 0,
+    });
     let fanout = json!({ "nodes": [node], "responded": 0, "expected": 1, "complete": false });
     let answer = json!({ "column_unix_ms": [], "series": "writes", "fanout": fanout });
     let answer: view::Answer = serde_json::from_value(answer).unwrap();
