@@ -158,12 +158,19 @@ impl Trust {
         let refusal = |why| Refusal { why, needs_root: false };
         let chain = certificates(chain).map_err(refusal)?;
         let name = server_name(host).ok_or_else(|| refusal(format!("no certificate can be for {host}")))?;
+        if has_unusable_key(&chain[0]) {
+            return Err(refusal(format!("the key of the certificate has to be {KINDS_OF_KEYS}")));
+        }
         let verifier = verifier(self.further.clone());
         let verifier = verifier.map_err(|error| Refusal { why: error.to_string(), needs_root: true })?;
         let verdict = verifier.verify_server_cert(&chain[0], &chain[1..], &name, &[], UnixTime::now());
         verdict.map(drop).map_err(|error| {
-            use CertificateError::{BadSignature, UnknownIssuer};
-            let needs_root = matches!(error, Error::InvalidCertificate(UnknownIssuer | BadSignature));
+            use CertificateError::{BadSignature, Other, UnknownIssuer};
+            let needs_root = match &error {
+                // A self-signed certificate of `openssl req -x509`.
+                Error::InvalidCertificate(Other(error)) => error.to_string() == "CaUsedAsEndEntity",
+                error => matches!(error, Error::InvalidCertificate(UnknownIssuer | BadSignature)),
+            };
             Refusal { why: of_tls(&error), needs_root }
         })
     }
@@ -186,6 +193,12 @@ impl Trust {
     pub(super) fn read_again(&self) {
         *self.client.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
+}
+
+/// The key of a server is first used in a handshake, so the check of its certificate does not notice one that ring can't use. Its
+/// size tells: P-521 and short RSA keys lie between P-384, with 120 bytes, and RSA with 2048 bits, with 292 or more.
+fn has_unusable_key(certificate: &CertificateDer<'_>) -> bool {
+    ParsedCertificate::try_from(certificate).is_ok_and(|own| (121..292).contains(&own.subject_public_key_info().len()))
 }
 
 /// Why a certificate is not accepted.

@@ -234,6 +234,11 @@ fn the_certificate_of_the_node_is_trusted_only_through_the_named_authority() {
     host.init("--write --ca-file ca.pem", 0);
     assert_eq!(host.read("init-ca.crt"), authority.pem, "the key of the authority is not copied");
     assert!(host.init("", 0).contains("nothing to change"));
+    Authority::of_hosts("self-signed", &["localhost"], 2000, 4000).own_pair().write(&host.path("node"));
+    assert!(host.init("", 1).contains("with --ca-file"));
+    host.init("--ca-file cert.pem", 0);
+    host.write("node/cert.pem", include_str!("../fixtures/p521.crt"));
+    assert!(host.init("--ca-file cert.pem", 1).contains("the key of the certificate has to be RSA"));
 }
 
 #[test]
