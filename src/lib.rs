@@ -7,14 +7,13 @@
 //! The binary `keyviz-fanout` only calls [`cli::main`]. A node that uses tide can add the same paths to its own app:
 //!
 //! ```
-//! use keyviz_fanout::{Config, LocalSource, Service, config::NotAnAddress, mount};
+//! use keyviz_fanout::{LocalSource, Running, config::OpenError, mount};
 //!
-//! /// `sampler` provides the matrix of this node.
-//! fn add_keyviz(node: &mut tide::Server<()>, sampler: impl LocalSource) -> Result<(), NotAnAddress> {
-//!     let mut config = Config::default();
-//!     config.fanout.peers = vec!["10.0.0.2:8080".parse()?, "10.0.0.3:8080".parse()?];
-//!     mount(node, Service::builder(config).local(sampler).build());
-//!     Ok(())
+//! /// `sampler` provides the matrix of this node. Edits of the configuration file take effect until the result is dropped.
+//! async fn add_keyviz(node: &mut tide::Server<()>, sampler: impl LocalSource) -> Result<Running, OpenError> {
+//!     let keyviz = keyviz_fanout::start(None, |service| service.local(sampler)).await?;
+//!     mount(node, keyviz.service());
+//!     Ok(keyviz)
 //! }
 //! ```
 //!
@@ -71,6 +70,7 @@ mod words;
 
 pub use api::{Service, app, mount};
 pub use config::Config;
+pub use daemon::{Running, start};
 #[expect(deprecated, reason = "programs written against an earlier version use these names")]
 pub use earlier::{LocalMatrix, fanout, peers};
 pub use nodes::Membership;

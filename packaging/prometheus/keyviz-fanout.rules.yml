@@ -237,6 +237,15 @@ groups:
           summary: keyviz-fanout does not ask all members of the cluster, so some traffic is missing.
           description: "`keyviz-fanout status` names the members that are not asked. Add their addresses to `fanout.peers`."
 
+      - alert: KeyvizFanoutSourceFailing
+        expr: keyviz_fanout_source_failing == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: keyviz-fanout on {{ $labels.instance }} can't read the {{ $labels.source }} of the node {{ $labels.node }}.
+          description: Findings that need them are missing. On that host, `keyviz-fanout status` says why.
+
       - alert: KeyvizFanoutEditRefused
         expr: keyviz_fanout_config_last_reload_successful == 0
         for: 5m
@@ -245,3 +254,24 @@ groups:
         annotations:
           summary: The configuration file of keyviz-fanout on {{ $labels.instance }} has a mistake.
           description: The old configuration is still active. On that host, `keyviz-fanout check` finds the mistake.
+
+      - alert: KeyvizFanoutEditsLost
+        expr: keyviz_fanout_config_lost_mounts > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Edits don't reach keyviz-fanout on {{ $labels.instance }}, because a mounted file was replaced on the host.
+          description: Restart the container, and mount the folder instead of the file. `keyviz-fanout status` names the file.
+
+      # The value is the number of different configurations. They also differ while an edit is rolled out.
+      - alert: KeyvizFanoutSettingsDiffer
+        expr: count by (job, cluster) (count_values by (job, cluster) ("hash", keyviz_fanout_config_shared_hash)) > 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The hosts of keyviz-fanout have {{ $value }} different sets of peers, timeouts, body cap and merge rules.
+          description: >-
+            Most likely an edit was forgotten on one host. The metric `keyviz_fanout_config_shared_hash` shows which hosts
+            agree. If the daemons reach each other, `keyviz-fanout status` names the host and the key.

@@ -13,7 +13,7 @@ use super::{
     peer_ip,
 };
 use crate::{
-    daemon::{Access, Active},
+    daemon::{Access, Active, SETTINGS_HEADER},
     metrics::Format,
     replication::RECORDED_HEADER,
 };
@@ -23,7 +23,8 @@ pub(super) async fn health(_: Request<State>) -> tide::Result {
     Ok(text(StatusCode::Ok, "ok\n"))
 }
 
-/// `/admin/readyz`: the process takes new requests. During shutdown, it does not. Also tells other daemons whether this one records.
+/// `/admin/readyz`: the process takes new requests. During shutdown, it does not. Also tells other daemons whether this one records,
+/// and its settings.
 pub(super) async fn ready(request: Request<State>) -> tide::Result {
     if request.state().is_draining() {
         return Ok(text(StatusCode::ServiceUnavailable, "draining\n"));
@@ -31,6 +32,9 @@ pub(super) async fn ready(request: Request<State>) -> tide::Result {
     let mut response = text(StatusCode::Ok, "ok\n");
     if let Some(recorded_ms) = request.state().recorded_ms(request.url().query().unwrap_or_default()) {
         response.insert_header(RECORDED_HEADER, recorded_ms.to_string());
+    }
+    if let Some(settings) = request.state().shared_settings(request.url().query().unwrap_or_default()) {
+        response.insert_header(SETTINGS_HEADER, settings);
     }
     Ok(response)
 }

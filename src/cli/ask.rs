@@ -32,7 +32,7 @@ use super::{
 use crate::{
     api::EXPORT_PATH,
     config::{AuthMode, Opened, open_alone},
-    daemon::{Verdict, control::Command},
+    daemon::control::Command,
     findings::Finding,
     incident::Incident,
     matrix::Series,
@@ -266,7 +266,7 @@ fn print_peers(block: &FanoutBlock) -> Result {
 /// `keyviz-fanout reload`
 pub(super) fn reload(args: &ControlArgs, config: Option<&Path>) -> Result {
     let (answer, report): (_, Report) = ask_control(args, config, Command::Reload, Duration::from_mins(1))?;
-    let is_refused = report.result == Verdict::Rejected;
+    let is_refused = report.is_failure();
     let mut text = Vec::new();
     if args.json {
         view::json::render(format!("{answer:#}").as_bytes(), &mut text)?;

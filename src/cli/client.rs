@@ -27,7 +27,7 @@ use super::{
     session::Session,
 };
 use crate::{
-    config::{Access, Config, ETC, FoundBy, OpenError, beside, discover, read_config, readable_part},
+    config::{Access, Config, ETC, FoundBy, OpenError, beside, discover, read_config, read_named, readable_part},
     daemon::control::{self, Command},
     http::{CertificateName, HyperClient, Trust, is_certificate_for, names_in_certificate},
     nodes::{FanoutBlock, interface_addresses},
@@ -212,8 +212,9 @@ impl ConfigFile {
     /// The accepted root certificates: those of the system, and those in `tls.ca_file`.
     pub(super) fn trust(&self) -> Result<Trust> {
         let Some(path) = &self.config.tls.ca_file else { return Ok(Trust::default()) };
+        let pem =
+            read_named(&self.path, path, Access::Once).map_err(|error| misused(format!("tls.ca_file: {error}")))?;
         let path = beside(&self.path, path);
-        let pem = read_config(&path, Access::Once).map_err(|error| misused(format!("tls.ca_file: {error}")))?;
         Trust::with_roots(&pem).map_err(|error| misused(format!("tls.ca_file: {}: {error}", path.display())))
     }
 

@@ -22,10 +22,8 @@ use super::{
 };
 use crate::{
     api::show_saved,
-    config::{
-        Access, AdminUrl, AuthMode, Config, Loaded, Local, NotAnAddress, OpenError, PeerEntry, discover, open_found,
-    },
-    daemon::Candidate,
+    config::{AdminUrl, AuthMode, Config, Loaded, Local, NotAnAddress, OpenError, PeerEntry, Surroundings},
+    daemon::FollowedFile,
     demo::{Cluster, METRICS_PATH, Options},
     incident::Incident,
 };
@@ -34,17 +32,12 @@ use crate::{
 pub(super) fn run(config: Option<&Path>) -> Result {
     // Do this first. Before it, a SIGHUP would stop the process.
     let signals = receive_signals()?;
-    let mut found = discover(config, &environment).map_err(misused)?;
-    // Use absolute paths, so that they are clear in messages and in introspection.
-    for path in found.searched.iter_mut().chain([&mut found.path]) {
-        *path = std::path::absolute(&*path).unwrap_or_else(|_| path.clone());
-    }
-    let candidate = open_found(found.clone(), &environment, Access::Again).and_then(Candidate::build)?;
+    let (file, candidate) = FollowedFile::open(config, Surroundings::of_daemon(&environment))?;
     let level = logging::start(&candidate.loaded.config.log.level);
     logging::warn_of_invalid_rust_log();
     task::block_on(async {
-        let path = found.path.display().to_string();
-        let daemon = Daemon::bind(candidate, signals, Some((found, level))).await?;
+        let path = file.path().display().to_string();
+        let daemon = Daemon::bind(candidate, signals, Some((file, level))).await?;
         let peers = daemon.service.snapshot().peers.len();
         let scheme = if daemon.service.tls().is_some() { "https" } else { "http" };
         log::info!("listening on {scheme}://{}, fanout.peers: {peers}, configuration: {path}", daemon.address);
@@ -55,8 +48,15 @@ pub(super) fn run(config: Option<&Path>) -> Result {
 /// The message lists all problems of the configuration.
 impl From<OpenError> for CommandError {
     fn from(error: OpenError) -> Self {
-        let OpenError::Invalid { origin, problems } = error else { return misused(error) };
+        // With the other exit codes, systemd would not try again.
+        let is_timeout = error.is_timeout();
+        let OpenError::Invalid { origin, problems } = error else {
+            return if is_timeout { failed(error) } else { misused(error) };
+        };
         let lines: Vec<_> = problems.iter().map(|problem| problem.in_file(&origin.path)).collect();
+        if is_timeout {
+            return failed(lines.join("\n"));
+        }
         Self { code: CONFIG, message: format!("{} is not valid\n{}", origin.path.display(), lines.join("\n")) }
     }
 }

@@ -1,17 +1,11 @@
 //! The running daemon, for the commands `run`, `demo` and `open`.
 
-use std::{io, net::SocketAddr, panic::AssertUnwindSafe, path::Path, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
-use async_lock::OnceCell;
-use async_std::{
-    future::timeout,
-    net::TcpListener,
-    stream::StreamExt,
-    task::{self, JoinHandle},
-};
+use async_std::{future::timeout, net::TcpListener, stream::StreamExt, task};
 use futures_util::{
     FutureExt,
-    future::{OptionFuture, join_all},
+    future::{OptionFuture, join, join_all},
     select_biased,
 };
 use sd_notify::NotifyState;
@@ -29,9 +23,9 @@ use super::{
 };
 use crate::{
     api::{self, HEALTH_CHECK_PATHS},
-    config::{Found, beside},
+    config::beside,
     daemon::{
-        Candidate, Handle, Reloader, Service, Status, Step, Trigger,
+        Background, Candidate, FollowedFile, Handle, Running, Service, Status, Step, Task, Trigger,
         control::{Command, ControlSocket},
         status_line,
     },
@@ -65,7 +59,7 @@ pub(super) struct Daemon {
     signals: Signals,
     control: Option<ControlSocket>,
     /// The configuration file, and the log level that follows it.
-    file: Option<(Found, Arc<LogLevel>)>,
+    file: Option<(FollowedFile, Arc<LogLevel>)>,
     background: Background,
 }
 
@@ -74,19 +68,20 @@ impl Daemon {
     pub(super) async fn bind(
         candidate: Candidate,
         signals: Signals,
-        file: Option<(Found, Arc<LogLevel>)>,
+        file: Option<(FollowedFile, Arc<LogLevel>)>,
     ) -> Result<Self> {
         let server = &candidate.loaded.config.server;
         process_limits::raise_limit();
         let control = match &file {
-            Some((found, _)) => bind_control(server.control_socket.as_deref(), &found.path).await?,
+            Some((file, _)) => bind_control(server.control_socket.as_deref(), file.path()).await?,
             None => None,
         };
         let wanted = server.listen;
         let cannot = |error| failed(cannot_listen(wanted, &error));
         let listener = TcpListener::bind(wanted).await.map_err(cannot)?;
         let address = listener.local_addr().map_err(cannot)?;
-        let service = Service::builder(candidate).listens_on(address).build();
+        let socket = control.as_ref().map(|control| control.path().to_owned());
+        let service = Service::builder(candidate).listens_on(address).in_daemon(socket).build();
         let app = api::app(Arc::clone(&service));
         Ok(Self { service, address, app, listener, signals, control, file, background: Background::default() })
     }
@@ -95,26 +90,10 @@ impl Daemon {
     /// second signal stops the process immediately. Returns the exit code.
     pub(super) async fn serve(self) -> u8 {
         let Self { service, app, listener, signals, control, file, background, .. } = self;
-        let reloader = |(found, level): (Found, Arc<LogLevel>)| {
-            let rust_log = environment("RUST_LOG").and_then(|value| value.into_string().ok());
-            let running = Arc::clone(&service);
-            let tell = move |step| match step {
-                Step::Begins => {
-                    // Without the time, systemd would ignore the next READY=1.
-                    let began = NotifyState::monotonic_usec_now().ok();
-                    tell_systemd(&[NotifyState::Reloading].into_iter().chain(began).collect::<Vec<_>>());
-                }
-                Step::Applied => level.set(&running.snapshot().config.log.level),
-                Step::Ended => tell_ready(&running),
-            };
-            Reloader::new(Arc::clone(&service), found, rust_log, tell)
-        };
-        let (reloader, handle) = file.map(reloader).unzip();
-        // The first answer must show the whole cluster.
-        service.refresh_members().await;
-        service.open_history().await;
-        tell_ready(&service);
-        let reloads = reloader.map(|reloader| background.spawn("the reload task", reloader.run()));
+        let (file, level) = file.unzip();
+        let tell = announce_steps(Arc::clone(&service), level);
+        let mut running = Running::start(Arc::clone(&service), file, background.clone(), tell).await;
+        let (handle, reloads) = running.take_reloads().unzip();
         let control_answer = {
             let (service, handle) = (Arc::clone(&service), handle.clone());
             move |command| control_answer(Arc::clone(&service), handle.clone(), command).boxed()
@@ -125,24 +104,36 @@ impl Daemon {
             }),
             Some(background.spawn("the systemd status", keep_status(Arc::clone(&service)))),
             Some(background.spawn("the systemd watchdog", keep_alive())),
-            Some(background.spawn("the search for members", Arc::clone(&service).follow_members())),
-            Some(background.spawn("the recorder", Arc::clone(&service).keep_history())),
         ];
         let options = serve_options(Arc::clone(&service));
         let end = {
-            let (service, background) = (Arc::clone(&service), background.clone());
+            let background = background.clone();
             async move {
                 wait_for_shutdown(signals, handle, background).await;
                 // During shutdown, the configuration must not change, and systemd must not be told about reloads.
-                OptionFuture::from(reloads.map(JoinHandle::cancel)).await;
+                OptionFuture::from(reloads.map(Task::stop)).await;
                 tell_systemd(&[NotifyState::Stopping]);
                 service.drain();
             }
         };
         let finished = serve(listener, app, options, end).await;
-        join_all(tasks.into_iter().flatten().map(JoinHandle::cancel)).await;
+        join(running.stop(), join_all(tasks.into_iter().flatten().map(Task::stop))).await;
         log::info!("stopped{}", if finished { "" } else { ", some requests were cancelled" });
-        if background.crashed.is_initialized() { FAILED } else { 0 }
+        // The daemon needs all of its tasks. After this exit code, systemd restarts it.
+        if background.has_crashed() { FAILED } else { 0 }
+    }
+}
+
+/// What only the daemon does about reloads: it tells systemd, and follows `log.level`.
+fn announce_steps(service: Arc<Service>, level: Option<Arc<LogLevel>>) -> impl Fn(Step) + Send + Sync {
+    move |step| match step {
+        Step::Begins => {
+            // Without the time, systemd would ignore the next READY=1.
+            let began = NotifyState::monotonic_usec_now().ok();
+            tell_systemd(&[NotifyState::Reloading].into_iter().chain(began).collect::<Vec<_>>());
+        }
+        Step::Applied => level.iter().for_each(|level| level.set(&service.snapshot().config.log.level)),
+        Step::Started | Step::Ended => tell_ready(&service),
     }
 }
 
@@ -187,8 +178,8 @@ async fn control_answer(service: Arc<Service>, handle: Option<Handle>, command: 
             json!({ "url": url(listen, service.tls().is_some()) })
         }
         (Command::Reload, Some(handle)) => match handle.reload(Trigger::Control).await {
-            Some(report) => json_of(&report),
-            None => json!({ "error": "the daemon is stopping" }),
+            Ok(report) => json_of(&report),
+            Err(error) => json!({ "error": error }),
         },
         (Command::Reload, None) => json!({ "error": "this daemon has no file to reload" }),
     }
@@ -203,7 +194,7 @@ async fn wait_for_shutdown(mut signals: Signals, handle: Option<Handle>, backgro
     loop {
         select_biased! {
             signal = signals.next().fuse() => if signal != Some(SIGHUP) { break },
-            () = background.crashed.wait().map(drop).fuse() => break,
+            () = background.crashed().fuse() => break,
         }
         match handle.clone() {
             // Don't wait for the reload, because the next signal may be SIGTERM.
@@ -219,28 +210,6 @@ async fn wait_for_shutdown(mut signals: Signals, handle: Option<Handle>, backgro
             }
         }
     });
-}
-
-/// Starts background tasks and notices when one panics.
-///
-/// The daemon needs all of them. So if one panics, the daemon stops with an error, and systemd restarts it.
-#[derive(Clone, Default)]
-struct Background {
-    crashed: Arc<OnceCell<()>>,
-}
-
-impl Background {
-    /// Starts a task. `name` is for the log.
-    fn spawn(&self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
-        let crashed = Arc::clone(&self.crashed);
-        task::spawn(async move {
-            if AssertUnwindSafe(work).catch_unwind().await.is_err() {
-                log::error!("{name} crashed because of a bug; the daemon stops now, and systemd restarts it");
-                // It may be set already.
-                let _ = crashed.set(()).await;
-            }
-        })
-    }
 }
 
 /// Tells systemd the state of the daemon (`sd_notify(3)`). If systemd did not start this process, it does nothing.
@@ -334,7 +303,7 @@ mod tests {
 
         let request = thread::spawn(move || get(address, "/admin/api/v1/keyviz/matrix"));
         let (crash, crashed) = async_std::channel::bounded::<()>(1);
-        drop(daemon.background.spawn("a test", async move { panic!("{:?}", crashed.recv().await) }));
+        let _task = daemon.background.spawn("a test", async move { panic!("{:?}", crashed.recv().await) });
         let node = thread::spawn(move || {
             let call = peer.accept().unwrap();
             drop(crash);

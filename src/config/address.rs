@@ -8,7 +8,7 @@ use std::{
 
 use url::{Host, Url};
 
-use super::{PeerEntry, problem::quote};
+use super::{PeerEntry, problem::quote, secret::hide};
 use crate::{
     elastickv::{ADMIN_PORT, RAFT_PORT},
     text::is_unsafe,
@@ -127,7 +127,8 @@ fn parse_with_path(text: &str) -> Result<Url, String> {
 /// Parses `http://host[:port]` or `https://host[:port]`.
 pub(super) fn parse_node_url(text: &str) -> Result<Url, String> {
     let parts = Parts::of(text)?;
-    let scheme = parts.scheme.ok_or_else(|| format!("{} has no scheme; write \"http://{text}\"", shown(text)))?;
+    let scheme =
+        parts.scheme.ok_or_else(|| format!("{} has no scheme; write \"http://{}\"", shown(text), hide(text)))?;
     parts.url(scheme)
 }
 
@@ -135,7 +136,7 @@ pub(super) fn parse_node_url(text: &str) -> Result<Url, String> {
 fn parse_peer(text: &str) -> Result<Url, String> {
     let parts = Parts::of(text)?;
     if parts.scheme.is_none() && parts.port.is_none() {
-        return Err(format!("{} has no port, such as \"{}:{ADMIN_PORT}\"", shown(text), parts.host));
+        return Err(format!("{} has no port, such as \"{}:{ADMIN_PORT}\"", shown(text), hide(parts.host)));
     }
     parts.url(parts.scheme.unwrap_or("http"))
 }
@@ -162,7 +163,7 @@ pub(super) fn parse_raft(text: &str) -> Result<RaftAddress, String> {
     }
     let parts = Parts::of(text)?;
     if parts.port.is_none() {
-        return Err(format!("{} has no port, such as \"{}:{RAFT_PORT}\"", shown(text), parts.host));
+        return Err(format!("{} has no port, such as \"{}:{RAFT_PORT}\"", shown(text), hide(parts.host)));
     }
     parts.url("http").map(|_| RaftAddress::At(text.to_owned()))
 }

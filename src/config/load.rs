@@ -4,7 +4,8 @@
 use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet},
-    fmt, str,
+    ffi::OsString,
+    fmt, mem, str,
 };
 
 use serde::{Serialize, Serializer};
@@ -14,11 +15,12 @@ use toml::{
 };
 
 use super::{
-    Additions, Config, KEYS, Key, Problem,
+    Additions, Adjusted, Config, KEYS, Key, Problem,
     keys::tables,
     kind::{ValueError, describe, parse_filter},
     problem::{Lines, Place, most_similar, printable},
     rules,
+    secret::is_key,
 };
 
 /// A configuration and where each of its values is from.
@@ -34,6 +36,26 @@ pub struct Loaded {
     pub(super) places: BTreeMap<&'static str, Place>,
     /// What has no effect in the file, and what to do about it. In the order of the file.
     pub(crate) warnings: Vec<Problem>,
+    /// The values that are neither those of the file nor the usual defaults.
+    pub(crate) adjusted: Vec<Adjusted>,
+    /// [`Surroundings::has_nodes`].
+    pub(super) has_nodes: bool,
+}
+
+/// What decides about a configuration besides the text of its file.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Surroundings {
+    /// The value of `RUST_LOG`.
+    pub(crate) rust_log: Option<String>,
+    /// Whether a program that embeds this crate brings a node or its own list of peers, so that the file need not name one.
+    pub(crate) has_nodes: bool,
+}
+
+impl Surroundings {
+    /// `env` returns an environment variable.
+    pub(crate) fn of_daemon(env: &impl Fn(&str) -> Option<OsString>) -> Self {
+        Self { rust_log: env("RUST_LOG").and_then(|value| value.into_string().ok()), has_nodes: false }
+    }
 }
 
 impl Loaded {
@@ -86,7 +108,13 @@ impl Serialize for Origin {
 /// Checks the text of a file and adds the defaults. `rust_log` is the value of `RUST_LOG`; it overrides `log.level` if
 /// it is a valid filter. The error has all problems, in the order of the file.
 pub fn load(text: &str, rust_log: Option<&str>) -> Result<Loaded, Vec<Problem>> {
+    load_in(text, &Surroundings { rust_log: rust_log.map(Into::into), has_nodes: false })
+}
+
+fn load_in(text: &str, surroundings: &Surroundings) -> Result<Loaded, Vec<Problem>> {
     let Parsed { mut loaded, doubtful, mut problems } = parse(text);
+    // A file without any key was most likely cut off, and must not take all peers away.
+    loaded.has_nodes = surroundings.has_nodes && !loaded.places.is_empty();
     rules::adapt_defaults(&mut loaded);
     problems.extend(rules::check(&loaded, &doubtful));
     if !problems.is_empty() {
@@ -96,22 +124,25 @@ pub fn load(text: &str, rust_log: Option<&str>) -> Result<Loaded, Vec<Problem>> 
     loaded.warnings.sort_by_key(|warning| warning.line);
     let origin = |key| loaded.places.get(key).map_or(Origin::Default, |place| Origin::File(place.line));
     loaded.origins = KEYS.iter().map(|key| (key.name, origin(key.name))).collect();
-    if let Some(filter) = rust_log.and_then(|filter| parse_filter(filter).ok()) {
-        loaded.config.log.level = filter;
+    if let Some(filter) = surroundings.rust_log.as_ref().and_then(|filter| parse_filter(filter).ok()) {
+        let configured = mem::replace(&mut loaded.config.log.level, filter.clone());
+        if configured != filter {
+            loaded.adjusted.push(Adjusted::overruled("log.level", configured, filter, "$RUST_LOG overrides the file"));
+        }
         loaded.origins.insert("log.level", Origin::Env);
     }
     Ok(loaded)
 }
 
 /// [`load`] for bytes that may not be UTF-8.
-pub(super) fn load_bytes(bytes: &[u8], rust_log: Option<&str>) -> Result<Loaded, Vec<Problem>> {
+pub(super) fn load_bytes(bytes: &[u8], surroundings: &Surroundings) -> Result<Loaded, Vec<Problem>> {
     let text = str::from_utf8(bytes).map_err(|error| {
         let (valid, rest) = bytes.split_at(error.valid_up_to());
         let valid = String::from_utf8_lossy(valid);
         let place = Lines::new(valid.trim_start_matches('\u{feff}')).place(valid.len());
         vec![Problem::at(place, "", format!("byte 0x{:02x} is not UTF-8; save the file as UTF-8", rest[0]))]
     })?;
-    load(text, rust_log)
+    load_in(text, surroundings)
 }
 
 /// What can be read of a configuration file's text. A key with a mistake has its default. `server.control_socket` is found even
@@ -225,7 +256,9 @@ impl<'t> Reader<'t> {
             return;
         }
         let Some(key) = key else { return self.unknown(&path, name, value) };
-        let Err(error) = (key.read)(&mut self.parsed.loaded, value.get_ref()) else { return };
+        let read =
+            refuse_keys(key, value.get_ref()).and_then(|()| (key.read)(&mut self.parsed.loaded, value.get_ref()));
+        let Err(error) = read else { return };
         self.parsed.doubtful.insert(key.name);
         match error {
             ValueError::Whole(message) => self.report(value.span().start, key.name, message),
@@ -276,6 +309,17 @@ impl<'t> Reader<'t> {
         parsed.problems.extend(rest.into_iter().map(|(place, message)| Problem::at(place, "", message)));
         parsed
     }
+}
+
+/// Some keys accept almost any text, and their values are shown. So none may be a signing key or a private key.
+fn refuse_keys(key: &Key, value: &DeValue<'_>) -> Result<(), ValueError> {
+    let is_secret = |value: &DeValue<'_>| value.as_str().is_some_and(is_key);
+    let in_list = value.as_array().is_some_and(|list| list.iter().any(|element| is_secret(element.get_ref())));
+    if !is_secret(value) && !in_list {
+        return Ok(());
+    }
+    let help = if key.name.ends_with("_file") { "save it in a file, and write its path here" } else { "remove it" };
+    Err(format!("is the content of a key, a token or a certificate; {help}").into())
 }
 
 /// How far from an error a no-break space can be its cause, bytes. The parser stops at the start of such a value.

@@ -10,32 +10,40 @@ use serde::{Deserialize, Serialize};
 use url::Url;
 
 mod address;
+mod adjusted;
 mod changes;
 mod file;
 mod keys;
 mod kind;
 mod load;
+mod named;
 mod problem;
+mod read;
 mod rules;
+mod secret;
+mod shared;
 
 pub(crate) use self::{
     address::host_and_port,
+    adjusted::Adjusted,
     changes::over_running,
-    file::{
-        Access, ETC, Reading, Text, beside, fingerprint, is_open_to_others, open_alone, open_found, read_config,
-        read_file,
-    },
-    kind::{SOCKET_PATH_MAX, parse_filter},
-    load::readable_part,
+    file::{ETC, Reading, Text, fingerprint, open_alone},
+    kind::{SOCKET_PATH_MAX, parse_filter, show_duration, show_size},
+    load::{Surroundings, readable_part},
     problem::quote,
+    read::{Access, beside, in_time, is_open_to_others, read_config, read_file, read_named},
+    secret::REDACTED,
+    shared::SharedSettings,
 };
 pub use self::{
     address::{AdminUrl, NotAnAddress, RaftAddress},
     changes::{Change, Pending, changes},
-    file::{Found, FoundBy, NamedFiles, NotFound, OpenError, Opened, ReadError, Source, discover, open},
+    file::{Found, FoundBy, NotFound, OpenError, Opened, Source, discover, open},
     keys::{KEYS, Key, Reload, effective, effective_toml},
     load::{Loaded, Origin, load},
+    named::NamedFiles,
     problem::Problem,
+    read::ReadError,
 };
 
 /// The checked configuration. `Config::default()` has the values of an empty file. (An empty file itself is refused,

@@ -1,9 +1,10 @@
 //! What is wrong with a configuration file, where, and how a message repeats what is there.
 
-use std::{borrow::Cow, fmt, path::Path};
+use std::{fmt, path::Path};
 
 use serde::{Deserialize, Serialize};
 
+use super::secret::hide;
 use crate::text::escape;
 
 /// One thing that is wrong with a configuration file, as `check` prints it and as introspection lists it.
@@ -15,7 +16,7 @@ pub struct Problem {
     pub column: Option<usize>,
     /// The key, `fanout.timeout` or `fanout.peers[3]`. Empty if the problem belongs to no key.
     pub key: String,
-    /// What is wrong and what to write instead. It never contains a password.
+    /// What is wrong and what to write instead. It never contains a secret.
     pub message: String,
 }
 
@@ -85,9 +86,9 @@ impl<'t> Lines<'t> {
 /// Most characters that a message repeats.
 const QUOTED_MAX: usize = 80;
 
-/// `text` in quotes: escaped, shortened, and without anything before an `@`, which may be a password.
+/// `text` in quotes: escaped, shortened, and without what may be a secret.
 pub(crate) fn quote(text: &str) -> String {
-    let text = without_credentials(text);
+    let text = hide(text);
     match text.char_indices().nth(QUOTED_MAX) {
         Some((end, _)) => format!("{:?}", format!("{}…", &text[..end])),
         None => format!("{text:?}"),
@@ -96,13 +97,9 @@ pub(crate) fn quote(text: &str) -> String {
 
 /// The same without quotes, for numbers and for names of keys. A name may be a whole URL by mistake.
 pub(super) fn printable(text: &str) -> String {
-    let text = without_credentials(text);
+    let text = hide(text);
     let end = text.char_indices().nth(QUOTED_MAX).map_or(text.len(), |(end, _)| end);
     escape(&text[..end]).into_owned()
-}
-
-fn without_credentials(text: &str) -> Cow<'_, str> {
-    text.rsplit_once('@').map_or(Cow::Borrowed(text), |(_, shown)| format!("[redacted]@{shown}").into())
 }
 
 /// How similar two names have to be, from 0 to 1. `time_out` and `timeout` are, `retries` and any known key are not.

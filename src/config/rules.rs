@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, net::IpAddr};
 use url::Host;
 
 use super::{
-    AuthMode, Config, Loaded, NodeSource, Problem, RaftAddress, Server, Step,
+    Adjusted, AuthMode, Config, Loaded, NodeSource, Problem, RaftAddress, Server, Step,
     address::host_and_port,
     kind::{show_duration, show_size},
 };
@@ -59,12 +59,18 @@ pub(super) fn check(loaded: &Loaded, doubtful: &BTreeSet<&'static str>) -> Vec<P
 }
 
 /// If the file sets only `fanout.timeout` or `fanout.body_cap`, adapts the default of the key that depends on it.
-pub(super) fn adapt_defaults(Loaded { config: Config { fanout, .. }, places, .. }: &mut Loaded) {
-    if !places.contains_key("fanout.connect_timeout") {
-        fanout.connect_timeout = fanout.connect_timeout.min(fanout.timeout);
+pub(super) fn adapt_defaults(Loaded { config: Config { fanout, .. }, places, adjusted, .. }: &mut Loaded) {
+    let key = "fanout.connect_timeout";
+    if !places.contains_key(key) && fanout.connect_timeout > fanout.timeout {
+        let [usual, in_use] = [fanout.connect_timeout, fanout.timeout].map(show_duration);
+        adjusted.push(Adjusted::chosen(key, usual, in_use, "the default is at most fanout.timeout"));
+        fanout.connect_timeout = fanout.timeout;
     }
-    if !places.contains_key("fanout.memory_budget") {
-        fanout.memory_budget = fanout.memory_budget.max(fanout.body_cap);
+    let key = "fanout.memory_budget";
+    if !places.contains_key(key) && fanout.memory_budget < fanout.body_cap {
+        let [usual, in_use] = [fanout.memory_budget, fanout.body_cap].map(show_size);
+        adjusted.push(Adjusted::chosen(key, usual, in_use, "the default is at least fanout.body_cap"));
+        fanout.memory_budget = fanout.body_cap;
     }
 }
 
@@ -91,7 +97,7 @@ fn nobody_to_ask(loaded: &Loaded) -> Option<String> {
     let is_empty = local.source == NodeSource::None && fanout.peers.is_empty() && membership.raft.is_empty();
     let message = "nobody to ask: name nodes in fanout.peers, or set local.source = \"http\" and local.url for a node on \
                    this host, or let membership.raft find them";
-    (is_empty && url_without_source(loaded).is_none()).then(|| message.into())
+    (is_empty && !loaded.has_nodes && url_without_source(loaded).is_none()).then(|| message.into())
 }
 
 fn url_without_source(loaded: &Loaded) -> Option<String> {

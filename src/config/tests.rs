@@ -3,6 +3,7 @@ use super::*;
 mod discovery;
 mod properties;
 mod reload;
+mod secrets;
 
 #[test]
 fn an_empty_document_is_the_default_configuration() {

@@ -2,6 +2,7 @@
 
 use std::{
     path::{Path, PathBuf},
+    slice,
     sync::Arc,
 };
 
@@ -10,18 +11,21 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::watch::Watching;
 use crate::{
     config::{Config, Loaded, NamedFiles, OpenError, Opened, Pending, Problem, Source, beside, is_open_to_others},
     http::{Identity, IdentityError, Trust},
     metrics::Metrics,
     nodes::{Credentials, INSTANCE_HEADER, Own, Snapshot},
-    process_limits::largest_budget,
     session::{Keys, Sessions, SigningKey, node_token},
     words::words,
 };
 
 pub(crate) const CERTIFICATE: &str = "server.tls_cert_file";
 const PRIVATE_KEY: &str = "server.tls_key_file";
+
+/// Files that are only renewed together. A new signing key without the previous one would end all sessions.
+const PAIRS: [[&str; 2]; 2] = [[CERTIFICATE, PRIVATE_KEY], ["auth.signing_key_file", "auth.previous_key_file"]];
 
 /// Most bytes of a bearer token.
 const TOKEN_MAX: usize = 4096;
@@ -77,10 +81,26 @@ impl Candidate {
     /// `file`.
     pub(super) fn read_files(&mut self, file: &Path) -> Result<(), Vec<Problem>> {
         if self.source.is_none() {
-            self.files = self.loaded.read_files(file)?;
-            self.materials = Materials::build(&self.loaded, &self.files)?;
+            let files = self.loaded.read_files(file)?;
+            self.materials = Materials::build(&self.loaded, &files)?;
+            self.files = files;
         }
         Ok(())
+    }
+
+    /// The same configuration with as many of the `newer` files as can be used, and what is wrong with the others.
+    pub(super) fn renewed(&self, newer: &NamedFiles) -> (Self, Vec<Problem>) {
+        let (mut candidate, mut problems) = (self.clone(), Vec::new());
+        for (key, _) in self.loaded.files() {
+            let keys = PAIRS.iter().find(|pair| pair.contains(&key)).map_or(slice::from_ref(&key), |pair| pair);
+            let Some((files, source)) = candidate.files.renewed(keys, newer).zip(self.source.clone()) else { continue };
+            match Self::build(Opened { loaded: self.loaded.clone(), source, files }) {
+                Ok(renewed) => candidate = renewed,
+                Err(OpenError::Invalid { problems: more, .. }) => problems.extend(more),
+                Err(error) => problems.push(self.loaded.problem(key, error.to_string())),
+            }
+        }
+        (candidate, problems)
     }
 
     /// The path of the file. Empty if the configuration was made in code.
@@ -190,24 +210,6 @@ pub(crate) struct Counts {
     pub(crate) unchanged: u64,
 }
 
-/// How changes of the files are noticed. `/admin/api/v1/keyviz/config` shows it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Mode {
-    /// The kernel reports most changes, and the files are read regularly as well.
-    Inotify,
-    /// The files are only read regularly.
-    Poll,
-}
-
-/// How the daemon notices changes of its files.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Watching {
-    pub(crate) mode: Mode,
-    /// The configuration file and the files that it names.
-    pub(crate) paths: Vec<String>,
-}
-
 words! {
     /// Why the daemon read its file.
     pub(crate) enum Trigger {
@@ -275,12 +277,13 @@ impl Active {
     pub(super) fn announce(&self, metrics: &Metrics) {
         self.candidate.materials.warnings.iter().for_each(|warning| log::warn!("{warning}"));
         let budget = self.snapshot.config.fanout.memory_budget;
-        if let Some(largest) = largest_budget().filter(|largest| *largest < budget) {
+        let in_use = self.snapshot.limits.budget();
+        if in_use < budget {
             log::warn!(
                 "fanout.memory_budget: {} are too much for the memory limit of this process, {} are used; lower the budget, or \
                  raise MemoryMax= with `systemctl edit keyviz-fanout`",
                 ByteSize(budget),
-                ByteSize(largest)
+                ByteSize(in_use)
             );
         }
         metrics.configured(self.snapshot.generation, self.candidate.sha256().as_deref());

@@ -140,6 +140,10 @@ impl ControlSocket {
         Ok(Self { listener, path: path.to_owned(), file, reading, writing })
     }
 
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
     /// Answers clients until dropped. A command that has begun runs to its end, even if its client goes away.
     pub(crate) async fn serve<F>(self, answer: impl Fn(Command) -> F)
     where

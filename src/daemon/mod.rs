@@ -3,18 +3,26 @@
 mod access;
 mod configuration;
 pub(crate) mod control;
+mod drift;
 mod hints;
+mod in_use;
 mod matrices;
 mod reload;
+mod running;
 mod service;
 mod status;
+mod watch;
 
 pub(crate) use access::{Access, Denied};
 pub use configuration::Candidate;
-pub(crate) use configuration::{Active, CERTIFICATE, Counts, Mode, Trigger, Verdict, Watching};
+pub(crate) use configuration::{Active, CERTIFICATE, Counts, Trigger, Verdict};
+pub(crate) use drift::SETTINGS_HEADER;
 pub(crate) use hints::Hint;
 pub use reload::Report;
-pub(crate) use reload::{Handle, Reloader, Step, Taken};
+pub(crate) use reload::{FollowedFile, Handle, Step, Taken};
+pub(crate) use running::{Background, Task};
+pub use running::{Running, start};
 pub use service::{Applied, Builder, Service};
 pub use status::Status;
 pub(crate) use status::{PeerView, Traffic, status_line};
+pub(crate) use watch::{Mode, Watching, explain_lost};

@@ -3,17 +3,15 @@
 //! One task reads the configuration file, and the files it names, about once a second and compares their bytes with
 //! what it saw last. It reads at once after a SIGHUP, a request on the control socket, or a hint from inotify. If
 //! the bytes are new and stay the same for a moment, it builds everything that can fail, and only then replaces the
-//! running configuration. If there is an error, the old configuration stays in use.
+//! running configuration. If there is an error, the old configuration stays in use, and still gets the renewed
+//! contents of the files that it names.
 //!
 //! Hints only make a change take effect sooner. Nothing may depend on them: the kernel can run out of inotify watches, and a
 //! network file system does not report what other hosts do.
 
 use std::{
-    collections::BTreeSet,
-    ffi::OsString,
-    mem,
-    panic::{AssertUnwindSafe, catch_unwind},
-    path::PathBuf,
+    env, mem,
+    path::{self, Path},
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -24,15 +22,15 @@ use async_std::{
     task,
 };
 use futures_util::{FutureExt, select_biased};
-use notify::{EventKind, RecommendedWatcher, RecursiveMode, Watcher, event::AccessKind};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    configuration::{Active, Candidate, Mode, Trigger, Verdict, Watching},
+    configuration::{Active, Candidate, Trigger, Verdict},
     service::Service,
+    watch::Watch,
 };
 use crate::{
-    config::{self, Access, Found, OpenError, Pending, Problem, Reading, Text},
+    config::{self, Access, Found, OpenError, Pending, Problem, Reading, Surroundings, Text},
     text::escape,
 };
 
@@ -44,6 +42,12 @@ const PAUSE: Duration = Duration::from_millis(100);
 const STEADY: Duration = Duration::from_millis(500);
 /// The same for contents that look half-written.
 const STEADY_UNFINISHED: Duration = Duration::from_secs(1);
+/// If the files keep changing for this long, it is enough that the values of the configuration stay the same.
+const UNSTEADY: Duration = Duration::from_secs(3);
+/// After this, the configuration is refused if even its values keep changing.
+const UNSTEADY_MAX: Duration = Duration::from_secs(5);
+/// How long a request waits for its result. The command `reload` gives up after a minute, and can't say why.
+const REQUEST_MAX: Duration = Duration::from_secs(50);
 /// Maximum number of requests in the queue. Further callers wait until they can join it.
 const MAX_QUEUED: usize = 16;
 /// Most problems that are kept of an attempt. `check` prints all of them.
@@ -68,6 +72,12 @@ pub struct Report {
     /// live.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) taken: Option<Taken>,
+    /// If the file was refused: the keys whose named file was renewed all the same.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) renewed: Vec<String>,
+    /// Mounts that no edit reaches.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) lost: Vec<String>,
 }
 
 /// An edit that was applied.
@@ -81,8 +91,11 @@ pub(crate) struct Taken {
     pub(crate) changes: Vec<String>,
 }
 
-/// The steps of an attempt that others have to know about.
+/// The steps that others have to know about.
 pub(crate) enum Step {
+    /// The first configuration runs.
+    Started,
+    /// An attempt begins.
     Begins,
     /// Another configuration runs.
     Applied,
@@ -95,11 +108,15 @@ pub(crate) enum Step {
 pub(crate) struct Handle(Sender<Request>);
 
 impl Handle {
-    /// Makes an attempt and waits for its result. `None` if the daemon is ending.
-    pub(crate) async fn reload(&self, trigger: Trigger) -> Option<Report> {
+    /// Makes an attempt and waits for its result. The error says why there is none.
+    pub(crate) async fn reload(&self, trigger: Trigger) -> Result<Report, &'static str> {
         let (reply, report) = bounded(1);
-        self.0.send(Request { trigger, reply: Some(reply) }).await.ok()?;
-        report.recv().await.ok()
+        let answer = async {
+            self.0.send(Request { trigger, reply: Some(reply) }).await.ok()?;
+            report.recv().await.ok()
+        };
+        let late = "the files are still being read; `keyviz-fanout status` will show the result";
+        timeout(REQUEST_MAX, answer).await.map_err(|_| late)?.ok_or("the daemon is stopping")
     }
 }
 
@@ -110,49 +127,80 @@ struct Request {
     reply: Option<Sender<Report>>,
 }
 
-/// The task that reloads the configuration.
-pub(crate) struct Reloader<F> {
-    service: Arc<Service>,
+/// The configuration file that a service follows.
+#[derive(Clone)]
+pub(crate) struct FollowedFile {
     found: Found,
-    rust_log: Option<String>,
+    surroundings: Surroundings,
+}
+
+impl FollowedFile {
+    /// Finds the file, unless it is `named`, and builds the first configuration from it. Blocks.
+    pub(crate) fn open(named: Option<&Path>, surroundings: Surroundings) -> Result<(Self, Candidate), OpenError> {
+        let mut found = config::discover(named, &|name: &str| env::var_os(name))?;
+        // Absolute paths are clear in messages, and stay right if the process changes its working folder.
+        for path in found.searched.iter_mut().chain([&mut found.path]) {
+            *path = path::absolute(&*path).unwrap_or_else(|_| path.clone());
+        }
+        let file = Self { found, surroundings };
+        let first = file.read(None).finish().and_then(Candidate::build)?;
+        Ok((file, first))
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.found.path
+    }
+
+    fn read(&self, before: Option<Arc<Text>>) -> Reading {
+        Reading::take(self.found.clone(), &self.surroundings, Access::Again, before)
+    }
+}
+
+/// The task that reloads the configuration.
+pub(super) struct Reloader<F> {
+    service: Arc<Service>,
+    file: FollowedFile,
     requests: Receiver<Request>,
     tell: F,
-    /// `None` if the kernel can't watch all files.
-    watcher: Option<RecommendedWatcher>,
-    /// Where the watcher says that a file may have changed. One hint is enough.
+    /// Where inotify says that a file may have changed. One hint is enough.
     hints: (Sender<()>, Receiver<()>),
-    /// What the last attempt read, whether it was applied or rejected.
-    seen: u64,
+    /// What the last attempt read, whether it was applied or rejected. `None` if the file kept changing.
+    seen: Option<u64>,
     /// What the file said the last time.
     text: Option<Arc<Text>>,
     /// The last edit that was applied.
     taken: Option<Taken>,
 }
 
+/// Introspection must not say that the file is watched after the task has ended.
+impl<F> Drop for Reloader<F> {
+    fn drop(&mut self) {
+        self.service.change(|active| active.watching = None);
+    }
+}
+
 impl<F: Fn(Step)> Reloader<F> {
-    /// `found` is the configuration file. `service` runs with what it contained when the daemon started.
-    pub(crate) fn new(service: Arc<Service>, found: Found, rust_log: Option<String>, tell: F) -> (Self, Handle) {
+    /// `service` runs with what the `file` contained at the start.
+    pub(super) fn new(service: Arc<Service>, file: FollowedFile, tell: F) -> (Self, Handle) {
         let (handle, requests) = bounded(MAX_QUEUED);
-        let (seen, hints) = (fingerprint(&service.active()), bounded(1));
-        let (watcher, text, taken) = (None, None, None);
-        (Self { service, found, rust_log, requests, tell, watcher, hints, seen, text, taken }, Handle(handle))
+        let (seen, hints) = (Some(fingerprint(&service.active())), bounded(1));
+        (Self { service, file, requests, tell, hints, seen, text: None, taken: None }, Handle(handle))
     }
 
     /// Runs until all handles are dropped.
-    pub(crate) async fn run(mut self) {
+    pub(super) async fn run(mut self) {
+        let mut watch = Watch::new(self.hints.0.clone());
         // The files may have changed since the daemon read them at its start.
         let mut request = Request { trigger: Trigger::Poll, reply: None };
         loop {
-            let reading = self.read_steady(&mut request).await;
-            let is_new = reading.fingerprint != self.seen;
+            let (reading, is_complete) = self.read_steady(&mut request).await;
+            let is_new = Some(reading.fingerprint) != self.seen;
             if self.hints.1.try_recv().is_ok() && request.trigger == Trigger::Poll {
                 request.trigger = Trigger::Watch;
             }
-            if is_new || self.watcher.is_none() {
-                self.watch(&reading).await;
-            }
+            watch = self.watch(watch, &reading, is_new).await;
             if is_new || request.reply.is_some() {
-                let report = self.attempt(reading, request.trigger);
+                let report = self.attempt(reading, is_complete, request.trigger);
                 if let Some(reply) = request.reply {
                     // The caller may be gone. The result stands anyway.
                     let _ = reply.send(report).await;
@@ -179,13 +227,16 @@ impl<F: Fn(Step)> Reloader<F> {
         timeout(POLL, next).await.unwrap_or_else(|_| Ok(Request { trigger: Trigger::Poll, reply: None }))
     }
 
-    /// Reads the files. If they are not what was seen last, reads them again until they stay the same for a while.
+    /// Reads the files. If they are not what was seen last, reads them again until they stay the same for a while. Also returns
+    /// whether the configuration file counts as complete. If the files never come to rest, it does if its values have: a
+    /// job that keeps rewriting a token or a comment must not hold back an edit.
     ///
     /// If somebody asks for a reload meanwhile, that becomes the `request`, so that the caller hears about this edit.
-    async fn read_steady(&mut self, request: &mut Request) -> Reading {
-        let mut reading = self.read().await;
-        let mut unchanged_since = Instant::now();
-        while reading.fingerprint != self.seen {
+    async fn read_steady(&mut self, request: &mut Request) -> (Reading, bool) {
+        let mut last = self.read().await;
+        let started = Instant::now();
+        let (mut bytes_since, mut values_since) = (started, started);
+        while Some(last.fingerprint) != self.seen {
             task::sleep(PAUSE).await;
             // Before the next reading, which must not be older than the request.
             if request.reply.is_none()
@@ -196,111 +247,110 @@ impl<F: Fn(Step)> Reloader<F> {
             let begin = Instant::now();
             let next = self.read().await;
             let steady = if next.seems_unfinished { STEADY_UNFINISHED } else { STEADY };
-            if next.fingerprint != reading.fingerprint {
-                unchanged_since = Instant::now();
-            } else if begin.duration_since(unchanged_since) >= steady {
-                return next;
+            if next.fingerprint != last.fingerprint {
+                bytes_since = Instant::now();
+                values_since = if next.has_values_of(&last) { values_since } else { bytes_since };
+                let (waited, is_complete) = (begin - started, begin.duration_since(values_since) >= STEADY_UNFINISHED);
+                if waited >= if is_complete { UNSTEADY } else { UNSTEADY_MAX } {
+                    return (next, is_complete);
+                }
+            } else if begin.duration_since(bytes_since) >= steady {
+                return (next, true);
             }
-            reading = next;
+            last = next;
         }
-        reading
+        (last, true)
     }
 
     async fn read(&mut self) -> Reading {
-        let (found, rust_log, before) = (self.found.clone(), self.rust_log.clone(), self.text.take());
-        let reading =
-            task::spawn_blocking(move || Reading::take(found, rust_log.as_deref(), Access::Again, before)).await;
+        let (file, before, running) = (self.file.clone(), self.text.take(), self.running());
+        let reading = task::spawn_blocking(move || match running {
+            Some(running) => file.read(before).with_files_of(&running.loaded),
+            None => file.read(before),
+        });
+        let reading = reading.await;
         self.text = reading.text().cloned();
         reading
     }
 
-    /// Watches the files that were read, and no others. `/admin/api/v1/keyviz/config` shows which.
-    ///
-    /// Call it again when a file has changed. A symlink may then lead to another folder, and inotify does not notice
-    /// when another folder takes the place of a watched one.
-    async fn watch(&mut self, reading: &Reading) {
-        let files = reading.paths();
-        let paths = files.iter().map(|path| path.to_string_lossy().into_owned()).collect();
-        let had_failed = self.service.active().watching.as_ref().is_some_and(|before| before.mode == Mode::Poll);
-        // Free the old inotify instance first: the kernel limits their number.
-        self.watcher = None;
-        let hints = self.hints.0.clone();
-        let mode = match task::spawn_blocking(move || start_watching(files, hints)).await {
-            Ok(watcher) => {
-                if had_failed {
-                    log::info!("all files are watched again");
-                }
-                self.watcher = Some(watcher);
-                Mode::Inotify
-            }
-            Err(error) => {
-                if !had_failed {
-                    log::info!("can't watch all files, so an edit may take effect a second later: {error}");
-                }
-                Mode::Poll
-            }
-        };
-        self.service.change(|active| active.watching = Some(Arc::new(Watching { mode, paths })));
+    /// The configuration in use, unless a program has replaced it by one made in code.
+    fn running(&self) -> Option<Arc<Candidate>> {
+        Some(Arc::clone(&self.service.active().candidate)).filter(|running| running.path() == self.file.path())
     }
 
-    /// Applies what was read, unless it runs already or is wrong.
-    fn attempt(&mut self, reading: Reading, trigger: Trigger) -> Report {
+    /// Watches the files that were read, and no others. `/admin/api/v1/keyviz/config` shows which.
+    async fn watch(&mut self, mut watch: Watch, reading: &Reading, is_new: bool) -> Watch {
+        let files = reading.paths();
+        let watch = task::spawn_blocking(move || {
+            watch.update(&files, is_new);
+            watch
+        });
+        let watch = watch.await;
+        if self.service.active().watching.as_deref() != Some(watch.state()) {
+            self.service.change(|active| active.watching = Some(Arc::new(watch.state().clone())));
+        }
+        watch
+    }
+
+    /// Applies what was read, unless it runs already, is wrong, or is not complete.
+    fn attempt(&mut self, reading: Reading, is_complete: bool, trigger: Trigger) -> Report {
         (self.tell)(Step::Begins);
         let (found, sha256) = (reading.fingerprint, reading.text().map(|text| text.sha256.clone()));
-        let seen_before = mem::replace(&mut self.seen, found) == found;
-        let (mut changes, mut errors, mut taken) = (Vec::new(), Vec::new(), None);
-        let result = if found == fingerprint(&self.service.active()) {
+        // If the writer stops just now, the next reading is the same as this one, and must get its attempt.
+        let seen = is_complete.then_some(found);
+        let seen_before = mem::replace(&mut self.seen, seen) == seen;
+        let report = if found == fingerprint(&self.service.active()) {
             let verdict = (trigger, Verdict::Unchanged);
             self.service.change(|active| active.note(verdict, sha256, Vec::new(), &self.service.metrics));
-            taken = self.taken.as_ref().and_then(|taken| taken.just_before(Instant::now()));
-            Verdict::Unchanged
+            let taken = self.taken.as_ref().and_then(|taken| taken.just_before(Instant::now()));
+            Report { taken, ..self.report(Verdict::Unchanged) }
         } else {
-            let candidate = reading.finish().and_then(Candidate::build).map_err(problems);
-            match self.service.attempt(trigger, sha256, candidate) {
-                Ok(applied) => {
-                    (self.tell)(Step::Applied);
-                    let contents = applied.contents.iter().map(|key| format!("{key}: the content of the file changed"));
-                    changes.extend(applied.changes.iter().map(ToString::to_string).chain(contents));
-                    self.taken = Some(Taken::now(trigger, changes.clone()));
-                    Verdict::Applied
-                }
-                Err(problems) => {
-                    errors = problems;
-                    Verdict::Rejected
-                }
-            }
+            self.apply(reading, is_complete, (trigger, sha256))
         };
-        let active = self.service.active();
-        let (generation, pending_restart) = (active.snapshot.generation, active.pending.clone());
-        let path = self.found.path.display().to_string();
-        let report = Report { result, generation, path, changes, pending_restart, errors, taken };
         report.log(trigger, seen_before);
         (self.tell)(Step::Ended);
         report
     }
-}
 
-/// Watches the folder of each file. If the file is a symlink, also the folder that its target is in.
-fn start_watching(files: Vec<PathBuf>, hints: Sender<()>) -> notify::Result<RecommendedWatcher> {
-    let targets: Vec<_> = files.iter().filter_map(|file| file.canonicalize().ok()).collect();
-    let files: BTreeSet<PathBuf> = files.into_iter().chain(targets).collect();
-    let folders: BTreeSet<_> = files.iter().filter_map(|file| file.parent()).collect();
-    let names: BTreeSet<OsString> = files.iter().filter_map(|file| file.file_name()).map(Into::into).collect();
-    let mut watcher = notify::recommended_watcher(move |event: notify::Result<notify::Event>| {
-        let Ok(event) = event else { return };
-        // The daemon itself opens the files all the time.
-        let is_change = !matches!(event.kind, EventKind::Access(AccessKind::Open(_)));
-        if is_change && event.paths.iter().filter_map(|path| path.file_name()).any(|name| names.contains(name)) {
-            let _ = hints.try_send(());
-        }
-    })?;
-    let watch = || folders.iter().try_for_each(|folder| watcher.watch(folder, RecursiveMode::NonRecursive));
-    // notify panics if it could not start its thread: first when it is used, then when it is dropped.
-    if let Ok(watched) = catch_unwind(AssertUnwindSafe(watch)) {
-        return watched.map(|()| watcher);
+    fn apply(&mut self, reading: Reading, is_complete: bool, (trigger, sha256): (Trigger, Option<String>)) -> Report {
+        let files_in_use = self.running().map(|running| reading.files_of(&running.loaded));
+        let candidate = if is_complete {
+            reading.finish().and_then(Candidate::build).map_err(problems)
+        } else {
+            let path = self.file.path().display();
+            let message = format!("{path} keeps changing; it is used when it stays the same for a second");
+            Err(vec![Problem::of_file(message)])
+        };
+        let Ok(applied) = self.service.attempt(trigger, sha256, candidate) else {
+            let renewed = files_in_use.map(|(files, unreadable)| self.service.renew(trigger, &files, unreadable));
+            let renewed = renewed.into_iter().flatten().map(Into::into).collect();
+            let errors = self.service.active().last_attempt.errors.clone();
+            return Report { errors, renewed, ..self.report(Verdict::Rejected) };
+        };
+        (self.tell)(Step::Applied);
+        // The reading also had the files that only the configuration before this one names.
+        self.seen = Some(fingerprint(&self.service.active()));
+        let contents = applied.contents.iter().map(|key| format!("{key}: the content of the file changed"));
+        let changes: Vec<_> = applied.changes.iter().map(ToString::to_string).chain(contents).collect();
+        self.taken = Some(Taken::now(trigger, changes.clone()));
+        Report { changes, ..self.report(Verdict::Applied) }
     }
-    let _ = catch_unwind(AssertUnwindSafe(|| drop(watcher)));
-    Err(notify::Error::generic("can't start the thread that watches"))
+
+    /// What the reports of all attempts have in common.
+    fn report(&self, result: Verdict) -> Report {
+        let active = self.service.active();
+        Report {
+            result,
+            generation: active.snapshot.generation,
+            path: self.file.path().display().to_string(),
+            changes: Vec::new(),
+            pending_restart: active.pending.clone(),
+            errors: Vec::new(),
+            taken: None,
+            renewed: Vec::new(),
+            lost: active.watching.as_ref().map(|watching| watching.lost.clone()).unwrap_or_default(),
+        }
+    }
 }
 
 /// The fingerprint of the files that the configuration in use was read from.
@@ -334,11 +384,20 @@ impl Taken {
 }
 
 impl Report {
+    /// Whether the caller's edit may not be in use.
+    pub(crate) fn is_failure(&self) -> bool {
+        self.result == Verdict::Rejected || (self.result == Verdict::Unchanged && !self.lost.is_empty())
+    }
+
     /// Logs one line, however many changes or problems there are. The problems of a file are not repeated if it was
     /// `seen_before`.
     fn log(&self, trigger: Trigger, seen_before: bool) {
         let Self { result, generation, path, .. } = self;
         if *result == Verdict::Rejected {
+            if !self.renewed.is_empty() {
+                let keys = self.renewed.join(", ");
+                log::info!("configuration applied ({trigger}), generation {generation}: old values, renewed {keys}");
+            }
             if seen_before {
                 log::info!("configuration refused ({trigger}) as before, generation {generation} still runs");
                 return;

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeSet,
     net::SocketAddr,
-    path::Path,
+    path::{Path, PathBuf},
     sync::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicBool, Ordering},
@@ -18,10 +18,11 @@ use jiff::Timestamp;
 
 use super::{
     configuration::{Active, Attempt, Candidate, Counts, Trigger, Verdict},
+    in_use::{Host, Program},
     matrices::Matrices,
 };
 use crate::{
-    config::{Change, Pending, Problem, changes, over_running},
+    config::{Change, NamedFiles, Pending, Problem, changes, over_running},
     http::rustls::ServerConfig,
     matrix::all,
     metrics::Metrics,
@@ -45,6 +46,7 @@ pub struct Service {
     pub(super) matrices: Matrices,
     pub(super) recorder: Recorder,
     pub(super) started_at: Timestamp,
+    pub(super) host: Host,
     active: ArcSwap<Active>,
     /// Held while the configuration in use is read, changed and replaced. So two changes at the same time don't overwrite
     /// each other.
@@ -69,7 +71,7 @@ impl Service {
     /// Builds a service with its first configuration. This is a [`Candidate`] from a file, or a
     /// [`Config`](crate::Config) made in code.
     pub fn builder(first: impl Into<Candidate>) -> Builder {
-        Builder { nodes: Nodes::default(), first: first.into() }
+        Builder { nodes: Nodes::default(), first: first.into(), host: Host::default() }
     }
 
     /// Replaces the configuration in use by `candidate`. If there is an error, nothing changes.
@@ -112,12 +114,38 @@ impl Service {
             contents: active.candidate.files.differing(&candidate.files),
             pending: pending.clone(),
         };
-        active.snapshot = snapshot(&self.nodes, applied.generation, &candidate, Some(&active.snapshot));
+        active.pending = pending;
+        self.install(candidate, active);
+        Ok(applied)
+    }
+
+    /// After a refused attempt, gives the configuration in use the `newer` contents of its files: a token or a certificate must
+    /// not expire because of a mistake elsewhere. Returns the keys whose file is renewed. The attempt stays refused, and also
+    /// lists the files that are `unreadable` or can't be used.
+    pub(super) fn renew(&self, trigger: Trigger, newer: &NamedFiles, unreadable: Vec<Problem>) -> Vec<&'static str> {
+        self.change(|active| {
+            let (candidate, unusable) = active.candidate.renewed(newer);
+            let errors = &mut Arc::make_mut(&mut active.last_attempt).errors;
+            let mut known: BTreeSet<_> = errors.iter().map(|known| known.key.clone()).collect();
+            let more = unreadable.into_iter().chain(unusable).filter(|problem| known.insert(problem.key.clone()));
+            // Their lines would be those of the file as it was.
+            errors.extend(more.map(|Problem { key, message, .. }| Problem::of_file(format!("{key}: {message}"))));
+            let renewed = active.candidate.files.differing(&candidate.files);
+            if !renewed.is_empty() {
+                self.install(candidate, active);
+                active.counts.applied += 1;
+                self.metrics.reloaded(trigger.as_str(), Verdict::Applied.as_str());
+            }
+            renewed
+        })
+    }
+
+    /// Makes `candidate` the next generation.
+    fn install(&self, candidate: Candidate, active: &mut Active) {
+        active.snapshot = snapshot(&self.nodes, active.snapshot.generation + 1, &candidate, Some(&active.snapshot));
         active.candidate = Arc::new(candidate);
         active.loaded_at = Timestamp::now();
-        active.pending = pending;
         active.announce(&self.metrics);
-        Ok(applied)
     }
 
     pub(super) fn change<T>(&self, change: impl FnOnce(&mut Active) -> T) -> T {
@@ -289,12 +317,13 @@ fn difference(before: &Snapshot, after: &Snapshot) -> String {
 pub struct Builder {
     nodes: Nodes,
     first: Candidate,
+    host: Host,
 }
 
 impl Builder {
     /// For a node in this process: takes the local matrix from `source`, not from `local.url`.
     pub fn local(self, source: impl LocalSource) -> Self {
-        Self { nodes: self.nodes.with_in_process(Local(source)), ..self }
+        Self { nodes: self.nodes.with_in_process(Local(source)), host: Host { has_node: true, ..self.host }, ..self }
     }
 
     /// Calls nodes with `client`. Tests use this to avoid sockets.
@@ -304,7 +333,7 @@ impl Builder {
 
     /// Takes the list of peers from `membership`, not from the configuration.
     pub fn membership(self, membership: impl Membership + 'static) -> Self {
-        Self { nodes: self.nodes.with_membership(membership), ..self }
+        Self { nodes: self.nodes.with_membership(membership), host: Host { has_peers: true, ..self.host }, ..self }
     }
 
     /// The address that the server listens on. It helps to find this process in the list of peers if `server.listen`
@@ -314,10 +343,24 @@ impl Builder {
         self
     }
 
+    /// The service runs in the daemon, which follows `[server]` and `[log]`.
+    pub(crate) fn in_daemon(self, control_socket: Option<PathBuf>) -> Self {
+        Self { host: Host { program: Program::Daemon(control_socket), ..self.host }, ..self }
+    }
+
+    /// Whether there is somebody to ask even if the configuration names nobody.
+    pub(super) fn has_nodes(&self) -> bool {
+        self.host.has_node || self.host.has_peers
+    }
+
+    pub(super) fn beginning_with(self, first: Candidate) -> Self {
+        Self { first, ..self }
+    }
+
     /// Builds the service. If a configuration made in code names a file that can't be used, this is logged, and the
     /// service works without that file. For example, without the signing key it accepts no session.
     pub fn build(self) -> Arc<Service> {
-        let Self { nodes, first: mut candidate } = self;
+        let Self { nodes, first: mut candidate, host } = self;
         for problem in candidate.read_files(Path::new("")).err().into_iter().flatten() {
             log::error!("{}: {}", problem.key, problem.message);
         }
@@ -343,6 +386,7 @@ impl Builder {
             sign_ins: Attempts::default(),
             recorder: Recorder::default(),
             started_at: now,
+            host,
             active: ArcSwap::from_pointee(active),
             change_lock: Mutex::default(),
             draining: AtomicBool::new(false),

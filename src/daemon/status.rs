@@ -8,18 +8,21 @@ use std::{
 };
 
 use async_std::future::timeout;
-use futures_util::future::{join_all, join4};
+use futures_util::future::{join, join_all, join4};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    configuration::{Active, Attempt, Counts, Watching},
+    configuration::{Active, Attempt, Counts},
+    drift::{self, OtherHost},
     hints::{Checked, Hint},
+    in_use,
     service::Service,
+    watch::Watching,
 };
 use crate::{
-    config::{Origin, Pending, Source},
+    config::{Adjusted, Origin, Pending, SharedSettings, Source},
     matrix::Series,
     metrics::{Current, Format, Naming},
     nodes::{Context, Failure, FoundIn, LastError, MemberSource, Node, OWN_TIMEOUT, Position, Reach, Reason, Role},
@@ -58,6 +61,9 @@ pub struct Status {
     /// What could be better. Earlier daemons don't tell.
     #[serde(default)]
     pub(crate) hints: Vec<Hint>,
+    /// The daemons of other hosts whose settings could be compared with ours.
+    #[serde(default)]
+    other_hosts: Vec<OtherHost>,
     #[serde(flatten)]
     pub(crate) running: Introspection,
 }
@@ -107,6 +113,12 @@ pub(crate) struct Introspection {
     effective: Value,
     #[serde(skip_deserializing)]
     origins: BTreeMap<&'static str, Origin>,
+    /// The keys whose value in use is not the configured one.
+    #[serde(default)]
+    pub(crate) adjusted: Vec<Adjusted>,
+    /// The hash of the settings that should be equal on all hosts.
+    #[serde(default)]
+    shared_hash: String,
     pub(crate) pending_restart: Vec<Pending>,
     /// `None` if there is no file to watch.
     pub(crate) watch: Option<Arc<Watching>>,
@@ -152,6 +164,16 @@ pub(crate) struct PeerView {
 impl Status {
     /// The state at this moment. It first checks every node, because the last request to them may be hours old.
     pub(crate) async fn now(service: &Service) -> Self {
+        if service.is_draining() {
+            return Self::of_this_host(service).await;
+        }
+        let (mut status, other_hosts) =
+            join(Self::of_this_host(service), drift::compare_with_others(&service.snapshot())).await;
+        status.hints.extend(drift::hints(&other_hosts));
+        Self { other_hosts, ..status }
+    }
+
+    async fn of_this_host(service: &Service) -> Self {
         let active = service.active();
         let snapshot = &active.snapshot;
         let (mut running, mut local) = Introspection::with_local(service, &active);
@@ -191,6 +213,7 @@ impl Status {
             traffic: found.map(|found| Traffic::from(&found.unusual)),
             sources,
             hints,
+            other_hosts: Vec::new(),
             running,
         }
     }
@@ -212,13 +235,16 @@ impl Introspection {
             let known = if is_settled { "is it" } else { "is known to be it yet" };
             PeerView::new(local, local, Role::Own, format!("no entry of fanout.peers {known}"))
         });
+        let (effective, adjusted) = in_use::values(active, &service.host);
         let introspection = Self {
             generation: snapshot.generation,
             source: candidate.source.clone(),
             loaded_at: active.loaded_at,
             last_attempt: Arc::clone(&active.last_attempt),
             counts: active.counts,
-            effective: candidate.loaded.effective(),
+            effective,
+            adjusted,
+            shared_hash: format!("{:012x}", SharedSettings::of(&snapshot.config).hash()),
             origins: candidate.loaded.origins.clone(),
             pending_restart: active.pending.clone(),
             watch: active.watching.clone(),
@@ -293,6 +319,9 @@ pub(crate) fn status_line(service: &Service) -> String {
     if service.recorder.history().is_some_and(|history| !history.is_checked()) {
         line += "; checks the history for damage";
     }
+    if let Some(path) = active.watching.as_ref().and_then(|watching| watching.lost.first()) {
+        let _ = write!(line, "; edits of {path} don't arrive");
+    }
     if !last.ok {
         let path = active.candidate.path().display().to_string();
         let first = last.errors.first().map_or_else(String::new, |error| error.in_file(&path));
@@ -356,6 +385,12 @@ impl Service {
             ("calls_in_flight", "Calls to nodes that run", calls.running()),
             ("calls_waiting", "Calls to nodes that wait until others have ended", calls.waiting()),
         ];
+        let lost = active.watching.as_ref().map_or(0, |watching| watching.lost.len() as u64);
+        let shared_hash = SharedSettings::of(&snapshot.config).hash();
+        numbers.extend([
+            ("config_lost_mounts", "Mounted files and folders that were replaced, so that no edit reaches them", lost),
+            ("config_shared_hash", "Hash of the settings that should be equal on all hosts", shared_hash),
+        ]);
         // This is asked now, so that it is true also if nobody has asked for a long time. Peers have a breaker for this.
         if let Some(node) = snapshot.local.as_ref().and_then(|local| local.endpoint()) {
             let is_up = snapshot.client.is_reachable(node, snapshot.timeout().min(OWN_NODE_TIMEOUT)).await;

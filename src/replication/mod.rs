@@ -6,4 +6,4 @@ mod exchange;
 mod recorders;
 
 pub(crate) use exchange::{HISTORY_PATH, copy_for_daemon, copy_hot_keys, copy_missed};
-pub(crate) use recorders::{NOTES_PATH, RECORDED_HEADER, Recorders, body, extras};
+pub(crate) use recorders::{NOTES_PATH, READY_PATH, RECORDED_HEADER, Recorders, body, extras};

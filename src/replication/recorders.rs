@@ -33,7 +33,7 @@ const MOST: usize = 1000;
 
 /// This path tells whether a daemon can record. It needs no session, and costs nothing. The query has the addresses of the node beside
 /// the daemon: one that does not know the node belongs to another cluster. It also has what else must be recorded.
-const READY_PATH: &str = "/admin/readyz";
+pub(crate) const READY_PATH: &str = "/admin/readyz";
 
 /// The path of the notes.
 pub(crate) const NOTES_PATH: &str = "/admin/api/v1/keyviz/notes";

@@ -224,6 +224,14 @@ tests:
         values: 2x60
       - series: keyviz_fanout_config_last_reload_successful{instance="b:8090"}
         values: 0x60
+      - series: keyviz_fanout_source_failing{instance="b:8090", source="metrics", node="n1:8080"}
+        values: 1x60
+      - series: keyviz_fanout_source_failing{instance="b:8090", source="metrics", node="n2:8080"}
+        values: 0x60
+      - series: keyviz_fanout_config_lost_mounts{instance="b:8090"}
+        values: 0x60
+      - series: keyviz_fanout_config_lost_mounts{instance="c:8090"}
+        values: 1x60
     promql_expr_test:
       - expr: count by (alertname, instance, node) (ALERTS{alertstate="firing"})
         eval_time: 50m
@@ -235,3 +243,31 @@ tests:
           - { labels: '{alertname="KeyvizFanoutNodeMissing", node="n1:8080"}', value: 1 }
           - { labels: '{alertname="KeyvizFanoutMemberNotAsked"}', value: 1 }
           - { labels: '{alertname="KeyvizFanoutEditRefused", instance="b:8090"}', value: 1 }
+          - { labels: '{alertname="KeyvizFanoutSourceFailing", instance="b:8090", node="n1:8080"}', value: 1 }
+          - { labels: '{alertname="KeyvizFanoutEditsLost", instance="c:8090"}', value: 1 }
+
+  # Each cluster has its own settings. In "eu", host c gets an edit after 30 minutes. In "us", the rollout takes five.
+  - name: a host that misses an edit for ten minutes
+    interval: 1m
+    input_series:
+      - series: keyviz_fanout_config_shared_hash{cluster="eu", instance="a:8090"}
+        values: 281474976710654x4 281474976710655x55
+      - series: keyviz_fanout_config_shared_hash{cluster="eu", instance="b:8090"}
+        values: 281474976710654x4 281474976710655x55
+      - series: keyviz_fanout_config_shared_hash{cluster="eu", instance="c:8090"}
+        values: 281474976710654x34 281474976710655x25
+      - series: keyviz_fanout_config_shared_hash{cluster="us", instance="d:8090"}
+        values: 7x4 8x55
+      - series: keyviz_fanout_config_shared_hash{cluster="us", instance="e:8090"}
+        values: 7x9 8x50
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing"}[14m])
+        eval_time: 14m
+        exp_samples: []
+      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="KeyvizFanoutSettingsDiffer", cluster="eu"}', value: 1 }
+      - expr: ALERTS
+        eval_time: 36m
+        exp_samples: []

@@ -10,24 +10,26 @@ mod example;
 #[path = "../fixtures/released/c54217f/embedded.rs"]
 mod earlier_example;
 
-use std::{net::SocketAddr, sync::Arc};
+use std::{fs, net::SocketAddr, sync::Arc};
 
 use async_std::{net::TcpListener, task};
 use keyviz_fanout::{
-    Config, LocalSource, Service,
-    config::AuthMode,
+    Config, LocalSource, Running, Service,
+    config::{AuthMode, OpenError},
     http::{HyperClient, ServeOptions, serve},
     matrix::{Identities, Matrix, Row, RowMeta, Series, encode},
     mount,
     nodes::{Caller, Deadline, Failure},
     questions::NodeQuery,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 use surf::http::Method;
+use tempfile::TempDir;
 
 use crate::support::eventually;
 
 const MATRIX: &str = "/admin/api/v1/keyviz/matrix?series=reads";
+const CONFIG: &str = "/admin/api/v1/keyviz/config";
 const COOKIE: &str = "admin_session=open-sesame";
 
 async fn start(app: impl FnOnce(SocketAddr) -> tide::Server<()>) -> SocketAddr {
@@ -37,16 +39,43 @@ async fn start(app: impl FnOnce(SocketAddr) -> tide::Server<()>) -> SocketAddr {
     address
 }
 
-/// Starts the example node with these peers.
+/// The example node, and the folder with its configuration file.
+struct Embedded {
+    address: SocketAddr,
+    keyviz: Running,
+    folder: TempDir,
+}
+
+impl Embedded {
+    async fn start(text: &str) -> Self {
+        let (folder, listener) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let (file, address) = (folder.path().join("config.toml"), listener.local_addr().unwrap());
+        fs::write(&file, text).unwrap();
+        let (app, keyviz) = example::node(address, Some(&file)).await.unwrap();
+        task::spawn(serve(listener, app, ServeOptions::default, std::future::pending()));
+        Self { address, keyviz, folder }
+    }
+
+    /// Edits the file, and waits until `holds` is true for introspection.
+    async fn edit(&self, text: &str, holds: impl Fn(&Value) -> bool) -> Value {
+        fs::write(self.folder.path().join("config.toml"), text).unwrap();
+        eventually("the edit", async || Some(get(self.address, CONFIG).await.json()).filter(&holds)).await
+    }
+}
+
+fn with_peers(peers: &[SocketAddr]) -> String {
+    format!("fanout.peers = {:?}\n", peers.iter().map(ToString::to_string).collect::<Vec<_>>())
+}
+
+/// Starts the example node with these peers, for tests that don't edit its file.
 async fn node(peers: &[SocketAddr]) -> SocketAddr {
-    let peers = peers.iter().map(|peer| peer.to_string().parse().unwrap()).collect();
-    start(|address| example::node(&address.to_string(), peers)).await
+    Embedded::start(&with_peers(peers)).await.address
 }
 
 /// A peer with one row. It accepts only [`COOKIE`].
 fn peer(_: SocketAddr) -> tide::Server<()> {
     let mut app = tide::new();
-    app.at("/admin/api/v1/cluster").get(async |_| Ok(serde_json::json!({ "node_id": "stub", "groups": [] })));
+    app.at("/admin/api/v1/cluster").get(async |_| Ok(json!({ "node_id": "stub", "groups": [] })));
     app.at("/admin/api/v1/keyviz/matrix").get(async |request: tide::Request<()>| {
         if request.header("cookie").is_none_or(|cookie| cookie.as_str() != COOKIE) {
             return Ok(tide::Response::new(401));
@@ -137,6 +166,53 @@ fn without_peers_the_node_is_the_whole_cluster() {
 }
 
 #[test]
+fn the_node_gets_a_peer_from_an_edit_and_keeps_it_if_the_file_is_wrong() {
+    task::block_on(async {
+        let node = Embedded::start(include_str!("../../examples/embedded.toml")).await;
+        let of_peer = async || sum(&get(node.address, MATRIX).await.json(), "route:1");
+        assert_eq!(of_peer().await, None);
+        let config = node.edit(&with_peers(&[start(peer).await]), |config| config["generation"] == 2).await;
+        assert_eq!((of_peer().await, &config["counts"]["applied"]), (Some(18), &json!(2)));
+        assert_eq!(config["watch"]["paths"], json!([config["source"]["path"]]));
+
+        // An empty file names no peer either, but most likely because the disk is full.
+        for (count, wrong) in [(1, "fanout.peers = ['no-port']\n"), (2, "")] {
+            let config = node.edit(wrong, |config| config["counts"]["rejected"] == count).await;
+            assert_eq!((of_peer().await, &config["generation"]), (Some(18), &json!(2)));
+            assert!(config["last_attempt"]["errors"][0]["key"].as_str().unwrap().starts_with("fanout.peers"));
+        }
+    });
+}
+
+#[test]
+fn the_node_records_a_history_until_it_is_stopped() {
+    task::block_on(async {
+        let node = Embedded::start("history.dir = 'history'\nlog.level = 'debug'\n").await;
+        let has_recorded = |config: &Value| !config["watch"].is_null() && !config["history"]["dir"].is_null();
+        let config =
+            eventually("the tasks", async || Some(get(node.address, CONFIG).await.json()).filter(has_recorded)).await;
+        assert!(node.folder.path().join("history/history.db").exists());
+        let mut adjusted = config["adjusted"].as_array().unwrap().iter();
+        assert!(adjusted.any(|value| value["key"] == "log.level" && value["in_use"].is_null()), "{config}");
+
+        node.keyviz.stop().await;
+        assert_eq!(get(node.address, CONFIG).await.json()["watch"], Value::Null);
+    });
+}
+
+#[test]
+fn the_tasks_end_when_the_handle_is_dropped() {
+    task::block_on(async {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let started = async || keyviz_fanout::start(Some(file.path()), |service| service).await;
+        assert!(matches!(started().await, Err(OpenError::Invalid { .. })), "an empty file names nobody to ask");
+        fs::write(&file, "fanout.peers = ['127.0.0.1:1']").unwrap();
+        let service = Arc::downgrade(&started().await.unwrap().service());
+        eventually("the end of all tasks", async || service.upgrade().is_none().then_some(())).await;
+    });
+}
+
+#[test]
 fn a_node_that_was_written_for_an_earlier_version_still_works() {
     task::block_on(async {
         let peers = vec![start(peer).await.to_string().parse().unwrap()];
@@ -147,6 +223,8 @@ fn a_node_that_was_written_for_an_earlier_version_still_works() {
         })
         .await;
         assert_eq!((sum(&answer, "route:1"), &answer["fanout"]["complete"]), (Some(18), &true.into()));
+        let config = get(node, CONFIG).await.json();
+        assert_eq!((&config["origins"]["fanout.peers"], &config["source"]), (&"code".into(), &Value::Null));
     });
 }
 
@@ -201,8 +279,6 @@ fn the_node_serves_all_paths_of_the_api() {
             assert_eq!(post.json()["error"], "method_not_allowed");
         }
         assert_eq!(get(node, "/admin/keyviz").await.status, 302);
-        let config = get(node, "/admin/api/v1/keyviz/config").await.json();
-        assert_eq!((&config["origins"]["fanout.peers"], &config["source"]), (&"code".into(), &Value::Null));
     });
 }
 

@@ -2,10 +2,12 @@
 
 #![expect(clippy::print_stdout, reason = "the output says how long edits took")]
 
+mod arrival;
 mod edge_cases;
 mod fake_systemd;
 pub(crate) mod fault;
 mod generations;
+mod in_use;
 mod keys;
 mod load;
 mod many_edits;

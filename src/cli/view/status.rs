@@ -7,8 +7,8 @@ use jiff::Timestamp;
 
 use super::text::{self, ago, moment, plural, some_of, span, unlisted, wrap};
 use crate::{
-    config::{FoundBy, Pending, Source},
-    daemon::{Counts, Hint, Mode, PeerView, Traffic, Trigger, Watching},
+    config::{Adjusted, FoundBy, Pending, Source},
+    daemon::{Counts, Hint, Mode, PeerView, Traffic, Trigger, Watching, explain_lost},
     nodes::{LastError, MemberSource, Position, Reach, Role},
     recorder::{NodeMetrics, Recording, SourceKind, SourceState},
     text::{escape, listed},
@@ -85,6 +85,8 @@ pub fn problems(status: &Status) -> Vec<String> {
     add(status.draining, "the daemon is ending".to_owned());
     let generation = running.generation;
     add(!running.last_attempt.ok, format!("the last edit was REFUSED, generation {generation} still runs"));
+    let lost = running.watch.as_ref().map(|watch| watch.lost.join(", ")).unwrap_or_default();
+    add(!lost.is_empty(), format!("edits of {lost} don't arrive"));
     add(own_node_fails, "the node on this host is not ok".to_owned());
     add(ok < peers, format!("{} of {} not ok", peers - ok, plural(peers, "peer")));
     add(!status.unlisted.is_empty(), format!("members that are not asked: {}", some_of(&status.unlisted)));
@@ -154,7 +156,10 @@ fn fields(status: &Status, now: Timestamp) -> Vec<(&'static str, String)> {
     fields.extend(running.pending_restart.iter().map(|Pending { key, running, on_disk }| {
         ("restart", format!("needed for {key}: running {running}, on disk {on_disk}"))
     }));
-    fields.push(("watching", watching(running.watch.as_deref())));
+    fields.extend(
+        running.adjusted.iter().filter(|adjusted| adjusted.overruled).map(|value| ("adjusted", adjusted(value))),
+    );
+    fields.extend(watching(running.watch.as_deref()));
     fields.push(("history", history(&running.history, now)));
     fields.extend(recorders(status).map(|text| ("recorded by", text)));
     fields.push(("latency", latency(status)));
@@ -186,15 +191,34 @@ fn trigger(trigger: Trigger) -> &'static str {
     }
 }
 
-fn watching(watching: Option<&Watching>) -> String {
-    let Some(Watching { mode, paths }) = watching else {
-        return "nothing: there is no file to follow".to_owned();
+/// `fanout.memory_budget is "32MiB", not "1MiB": this is the smallest budget`.
+fn adjusted(Adjusted { key, configured, in_use, why, .. }: &Adjusted) -> String {
+    if in_use.is_null() {
+        format!("{key} has no effect: {why}")
+    } else {
+        format!("{key} is {in_use}, not {configured}: {why}")
+    }
+}
+
+fn watching(watching: Option<&Watching>) -> Vec<(&'static str, String)> {
+    let Some(Watching { mode, paths, mounted, lost }) = watching else {
+        return vec![("watching", "nothing: there is no file to follow".to_owned())];
     };
     let how = match mode {
-        Mode::Inotify => "by inotify, an edit on this host is live within 2 s",
-        Mode::Poll => "by polling (inotify does not work here), an edit is live within 2 s",
+        Mode::Inotify => "by inotify",
+        Mode::Poll => "by polling (inotify does not work here)",
     };
-    format!("{how}: {}", paths.join(", "))
+    let promise = match mode {
+        _ if !lost.is_empty() => "but not every edit arrives",
+        _ if !mounted.is_empty() => "an edit in place is live within 2 s",
+        Mode::Inotify => "an edit on this host is live within 2 s",
+        Mode::Poll => "an edit is live within 2 s",
+    };
+    let alone = |path| format!("{path} is mounted alone, and most editors replace a file: mount its folder instead");
+    let notes = lost.iter().map(|path| explain_lost(path)).chain(mounted.iter().map(alone));
+    iter::once(("watching", format!("{how}, {promise}: {}", paths.join(", "))))
+        .chain(notes.map(|note| ("", note)))
+        .collect()
 }
 
 /// `78.6 MB since 2026-11-17 03:00 UTC, written 5s ago`.

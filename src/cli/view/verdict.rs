@@ -5,7 +5,7 @@ use std::{io, time::Duration};
 use super::text;
 use crate::{
     config::Pending,
-    daemon::{Report, Taken, Verdict},
+    daemon::{Report, Taken, Verdict, explain_lost},
     text::escape,
 };
 
@@ -15,14 +15,15 @@ pub fn render(report: &Report, out: &mut impl io::Write) -> io::Result<()> {
 }
 
 fn lines(report: &Report) -> Vec<String> {
-    let Report { result, generation, path, changes, pending_restart, errors, taken } = report;
-    let mut lines = Vec::new();
+    let Report { result, generation, path, changes, pending_restart, errors, taken, renewed, lost } = report;
+    let mut lines: Vec<_> = lost.iter().map(|path| explain_lost(path)).collect();
     let indented = |change: &String| format!("  {change}");
     match result {
         Verdict::Applied => {
             lines.push(format!("applied, generation {generation}"));
             lines.extend(changes.iter().map(indented));
         }
+        Verdict::Unchanged if !lost.is_empty() => lines.push(format!("generation {generation} still runs")),
         Verdict::Unchanged if pending_restart.is_empty() => {
             lines.push(format!("unchanged: {path} is already in use, generation {generation}"));
         }
@@ -31,6 +32,7 @@ fn lines(report: &Report) -> Vec<String> {
         }
         Verdict::Rejected => {
             lines.extend(errors.iter().map(|problem| problem.in_file(path)));
+            lines.extend(renewed.iter().map(|key| format!("{key}: the new content of the file is in use")));
             lines.push(format!("refused; generation {generation} still runs"));
         }
     }

@@ -115,7 +115,7 @@ fn with_token() -> (tempfile::TempDir, Found) {
 }
 
 fn take(found: &Found) -> Reading {
-    Reading::take(found.clone(), None, Access::Again, None)
+    Reading::take(found.clone(), &Surroundings::default(), Access::Again, None)
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn the_fingerprint_changes_if_and_only_if_a_file_changes() {
 fn only_a_changed_file_is_checked_again() {
     let (folder, found) = with_token();
     let first = Arc::clone(take(&found).text().unwrap());
-    let again = || Reading::take(found.clone(), None, Access::Again, Some(Arc::clone(&first)));
+    let again = || Reading::take(found.clone(), &Surroundings::default(), Access::Again, Some(Arc::clone(&first)));
     fs::write(folder.path().join("token"), "another").unwrap();
     assert!(Arc::ptr_eq(&first, again().text().unwrap()));
     assert_eq!(again().fingerprint, take(&found).fingerprint, "the files that it names are read again");

@@ -1,0 +1,80 @@
+//! Finds the hosts on which somebody forgot an edit: their daemons have other values for the settings that should be equal.
+
+use std::{
+    collections::{BTreeMap, HashSet},
+    time::Duration,
+};
+
+use async_std::future::timeout;
+use futures_util::future::join_all;
+use serde::{Deserialize, Serialize};
+
+use super::{hints::Hint, service::Service};
+use crate::{
+    config::{SharedSettings, host_and_port},
+    matrix::selected_nodes,
+    nodes::{AskedFor, Caller, Endpoint, INSTANCE_HEADER, Node, Snapshot},
+    replication::READY_PATH,
+};
+
+/// The [`SharedSettings`] of a daemon. They are hashes, so the question needs no session, and works without a signing key.
+pub(crate) const SETTINGS_HEADER: &str = "X-Keyviz-Shared-Settings";
+
+/// A hint is not worth making `status` slow, and a daemon answers this from memory.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// The daemon of another host.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct OtherHost {
+    /// Its address.
+    daemon: String,
+    /// The keys for which it has another value.
+    differs_in: Vec<String>,
+}
+
+/// The daemons that tell their settings. Nothing is known about those that can't be reached or have an earlier version.
+pub(super) async fn compare_with_others(snapshot: &Snapshot) -> Vec<OtherHost> {
+    let (own, nodes) = (SharedSettings::of(&snapshot.config), snapshot.others());
+    // A host can have several nodes.
+    let mut known = HashSet::new();
+    let daemons = nodes.iter().filter_map(|node| Some((node, snapshot.daemon_beside(node)?)));
+    let daemons: Vec<_> = daemons.filter(|(_, daemon)| known.insert(daemon.url.clone())).collect();
+    let answers = daemons.iter().map(|(node, daemon)| timeout(PATIENCE, compare(snapshot, &own, node, daemon)));
+    join_all(answers.collect::<Vec<_>>()).await.into_iter().flatten().flatten().collect()
+}
+
+/// A hint for each set of keys that differ. It is no more than that, because hosts differ during every rollout.
+pub(super) fn hints(hosts: &[OtherHost]) -> Vec<Hint> {
+    let mut by_keys: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for OtherHost { daemon, differs_in } in hosts.iter().filter(|host| !host.differs_in.is_empty()) {
+        by_keys.entry(differs_in.join(", ")).or_default().push(daemon.as_str());
+    }
+    let hint = |(keys, daemons): (String, Vec<&str>)| {
+        let text = format!(
+            "Not the same as on this host: {keys} on {}. Was an edit forgotten, there or here?",
+            daemons.join(", ")
+        );
+        Hint { text, command: None }
+    };
+    by_keys.into_iter().map(hint).collect()
+}
+
+async fn compare(snapshot: &Snapshot, own: &SharedSettings, node: &Node, daemon: &Endpoint) -> Option<OtherHost> {
+    let addresses = node.state.get().addresses.into_iter().map(|at| at.to_string()).chain([node.name.clone()]);
+    let query = addresses.map(|at| format!("node={at}")).collect::<Vec<_>>().join("&");
+    let answer =
+        snapshot.ask_daemon(daemon, (READY_PATH, &query), (&Caller::default(), AskedFor::Daemon), PATIENCE).await?;
+    let header = |name| answer.header(name).map(|values| values.last().as_str());
+    let theirs = header(SETTINGS_HEADER).filter(|_| header(INSTANCE_HEADER) != Some(snapshot.instance()))?;
+    let differs_in = own.differing(theirs)?.into_iter().map(Into::into).collect();
+    Some(OtherHost { daemon: host_and_port(&daemon.url), differs_in })
+}
+
+impl Service {
+    /// The value of [`SETTINGS_HEADER`], if the `query` names one of our nodes. Otherwise, the caller is no daemon of this cluster.
+    pub(crate) fn shared_settings(&self, query: &str) -> Option<String> {
+        let snapshot = self.snapshot();
+        let is_ours = selected_nodes(query).iter().any(|address| snapshot.has_node_at(address));
+        is_ours.then(|| SharedSettings::of(&snapshot.config).to_string())
+    }
+}
