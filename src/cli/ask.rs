@@ -73,7 +73,7 @@ pub(super) fn query(args: &QueryArgs, config: Option<&Path>) -> Result {
     match args.format {
         Format::Json => {}
         Format::Csv => view::csv::render(&answer, &mut out)?,
-        Format::Heatmap => view::heatmap::render_with(&answer, &coverage, &picture_options(), &mut out)?,
+        Format::Heatmap => view::heatmap::render_with(&answer, &coverage, picture_options(), &mut out)?,
         Format::Table => {
             let other = view::table::Options::default();
             let width = if is_terminal { width(other.width) } else { other.width };

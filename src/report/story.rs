@@ -325,11 +325,12 @@ impl Story {
         };
         let missing = self.coverage.missing(|at| self.clock(at));
         let missing: Vec<_> = missing.iter().map(|sentence| format!(" {}.", plain(sentence))).collect();
-        let nodes = self.coverage.count().map(|count| format!("- The counts are from {count}.{}\n", missing.concat()));
-        let nodes = nodes.unwrap_or_default();
+        let counted =
+            self.coverage.count().map(|count| format!("- The counts are from {count}.{}\n", missing.concat()));
+        let counted = counted.unwrap_or_default();
         let notes = self.notes.is_none().then_some("- Whether people noted something is not known.\n");
         format!(
-            "{nodes}- {rates}\n- Times are exact to {}, the width of a recorded column.\n{}- This report is from {} UTC, by \
+            "{counted}- {rates}\n- Times are exact to {}, the width of a recorded column.\n{}- This report is from {} UTC, by \
              keyviz-fanout {}. `keyviz-fanout report {}` makes it again as long as the history has this time.",
             span(curve.step_ms),
             notes.unwrap_or_default(),

@@ -40,14 +40,14 @@ const MAX_STRETCH: usize = 8;
 
 /// Writes the summary, the picture and its legend.
 pub fn render(answer: &Answer, options: &Options, out: &mut impl io::Write) -> io::Result<()> {
-    render_with(answer, &Coverage::default(), options, out)
+    render_with(answer, &Coverage::default(), *options, out)
 }
 
 /// Like [`render`], with the nodes that are in an answer from the history.
 pub(in crate::cli) fn render_with(
     answer: &Answer,
     coverage: &Coverage,
-    options: &Options,
+    options: Options,
     out: &mut impl io::Write,
 ) -> io::Result<()> {
     let width = usize::from(options.width);
@@ -56,7 +56,7 @@ pub(in crate::cli) fn render_with(
         lines.push("no traffic in this range".to_owned());
     } else {
         let painter = Painter { colour: options.colour, max: answer.max() };
-        lines.extend(plot(answer, &painter, *options, lines.len(), |upper, lower, columns| {
+        lines.extend(plot(answer, &painter, options, lines.len(), |upper, lower, columns| {
             let pixel = |rows: &Range<usize>| Pixel::of(&answer.rows[rows.clone()], columns);
             painter.glyph(pixel(upper), lower.map(pixel).unwrap_or_default())
         }));

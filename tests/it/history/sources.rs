@@ -1,6 +1,6 @@
 //! Metrics that only some daemons can read, and what `status` says about sources that lack or fail.
 
-use std::{fs, net::TcpListener};
+use std::{fs, net::TcpListener, time::Duration};
 
 use async_std::task;
 use keyviz_fanout::questions::{HOT_KEYS_PATH, MATRIX_PATH};
@@ -65,7 +65,12 @@ fn wait_for_status(daemon: &DaemonProcess, text: &str) -> (i32, String) {
     task::block_on(eventually(&format!("status to say {text:?}"), async || {
         let output = daemon.command(&["status"]);
         let printed = String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
-        printed.contains(text).then(|| (output.status.code().unwrap(), printed))
+        if !printed.contains(text) {
+            // Each `status` makes the daemon look for findings, which takes the processor from other tests.
+            task::sleep(Duration::from_millis(300)).await;
+            return None;
+        }
+        Some((output.status.code().unwrap(), printed))
     }))
 }
 
