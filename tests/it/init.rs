@@ -217,6 +217,10 @@ fn an_edit_that_the_daemon_refuses_is_taken_back() {
     fs::remove_file(host.path("token")).unwrap();
     assert!(host.init("--write", 1).contains("the daemon refuses the result"));
     assert_eq!(host.read("config.toml"), text);
+    assert!(!host.path("node-session.key").exists());
+    host.write("node-session.key", "an earlier copy");
+    host.init("--write", 1);
+    assert_eq!(host.read("node-session.key"), "an earlier copy");
 }
 
 #[test]
@@ -233,6 +237,7 @@ fn the_certificate_of_the_node_is_trusted_only_through_the_named_authority() {
     host.write("node/ca.pem", &(authority.own_pair().key + &authority.pem));
     host.init("--write --ca-file ca.pem", 0);
     assert_eq!(host.read("init-ca.crt"), authority.pem, "the key of the authority is not copied");
+    assert!(host.init("--write --ca-file other.pem", 1).contains("nothing was changed"));
     assert!(host.init("", 0).contains("nothing to change"));
     Authority::of_hosts("self-signed", &["localhost"], 2000, 4000).own_pair().write(&host.path("node"));
     assert!(host.init("", 1).contains("with --ca-file"));

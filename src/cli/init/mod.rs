@@ -126,9 +126,10 @@ fn show(plan: &Plan, readers: Readers) -> bool {
 
 /// Writes the copies before the file that names them, because the daemon may read it at any moment.
 fn apply(plan: &Plan, readers: Readers, may_restart: bool) -> Result<()> {
-    for copy in &plan.copies {
-        let path = beside(&plan.path, copy.name.as_ref());
-        write::replace(&path, &copy.original.contents, readers).map_err(|error| cannot("write", &path, &error))?;
+    let paths: Vec<_> = plan.copies.iter().map(|copy| beside(&plan.path, copy.name.as_ref())).collect();
+    let before: Vec<_> = paths.iter().map(|path| write::Before::of(path)).collect();
+    for (copy, path) in plan.copies.iter().zip(&paths) {
+        write::replace(path, &copy.original.contents, readers).map_err(|error| cannot("write", path, &error))?;
     }
     let rewrite = |text: &str| match plan.edit.changes[..] {
         [] => Ok(()),
@@ -139,8 +140,14 @@ fn apply(plan: &Plan, readers: Readers, may_restart: bool) -> Result<()> {
     if let Some((_, report)) = daemon.as_ref().filter(|(_, report)| report.result == Verdict::Rejected) {
         // The daemon would not start again with this file.
         rewrite(&plan.edit.original)?;
+        for (before, path) in before.iter().zip(&paths) {
+            before.restore(path).map_err(|error| cannot("restore", path, &error))?;
+        }
         let lines: String = report.errors.iter().map(|error| format!("\n{}: {}", error.key, error.message)).collect();
-        return Err(failed(format!("the daemon refuses the result, so {} is as before{lines}", plan.path.display())));
+        return Err(failed(format!(
+            "the daemon refuses the result, so {} and its files are as before{lines}",
+            plan.path.display()
+        )));
     }
     for name in &plan.obsolete {
         let path = beside(&plan.path, name.as_ref());
@@ -149,6 +156,10 @@ fn apply(plan: &Plan, readers: Readers, may_restart: bool) -> Result<()> {
             _ => {}
         }
     }
+    say_result(daemon, may_restart)
+}
+
+fn say_result(daemon: Option<(PathBuf, Report)>, may_restart: bool) -> Result<()> {
     say(&match daemon {
         None => format!("\nNo daemon answers for this file. Start it, with the package by `systemctl start {UNIT}`."),
         Some((_, report)) if report.pending_restart.is_empty() => {

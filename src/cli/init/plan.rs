@@ -95,7 +95,9 @@ impl Plan {
             IdentityError::Certificate(why) => format!("{}: {why}", certificate.source),
             IdentityError::Key(why) => format!("{}: {why}", key.source),
         })?;
-        self.problems.extend(identity.warning.map(|why| format!("{}: {why}", certificate.source)));
+        if let Some(why) = identity.warning {
+            return Err(format!("{}: {why}; nothing was changed", certificate.source));
+        }
         self.edit.set("server.listen", listen.to_string());
         self.copy(CERTIFICATE, certificate);
         self.copy(PRIVATE_KEY, key);
@@ -161,6 +163,11 @@ impl Plan {
         let trust = self.contents(AUTHORITY).map(|roots| Trust::with_roots(&roots?)).transpose();
         let trust = trust.map_err(|error| format!("tls.ca_file: {error}"))?.unwrap_or_default();
         if let Err(refusal) = trust.check(chain, host) {
+            // The wrong authority must not replace one that works.
+            if refusal.needs_root && self.copies.iter().any(|copy| copy.name == AUTHORITY.1) {
+                let why = refusal.why;
+                return Err(format!("--ca-file is not the CA of the node's certificate: {why}; nothing was changed"));
+            }
             let advice =
                 if refusal.needs_root { "; name the certificate of the cluster's CA with --ca-file" } else { "" };
             self.problems.push(format!("the daemon will refuse the node: {}{advice}", refusal.why));

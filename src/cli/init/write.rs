@@ -58,6 +58,20 @@ pub(super) fn replace(path: &Path, contents: &[u8], readers: Readers) -> io::Res
     write_beside(path, contents, readers, None)
 }
 
+/// A secret as it was before [`replace`]. `None` if there was no regular file.
+pub(super) struct Before(Option<(Vec<u8>, Readers)>);
+
+impl Before {
+    pub(super) fn of(path: &Path) -> Self {
+        let file = fs::symlink_metadata(path).ok().filter(Metadata::is_file);
+        Self(file.and_then(|file| Some((fs::read(path).ok()?, Readers::of(&file)))))
+    }
+
+    pub(super) fn restore(&self, path: &Path) -> io::Result<()> {
+        self.0.as_ref().map_or_else(|| fs::remove_file(path), |(contents, readers)| replace(path, contents, *readers))
+    }
+}
+
 /// Changes the contents of a file, or of the one that a link points to. Everybody who could read it still can.
 pub(super) fn rewrite(path: &Path, contents: &[u8]) -> io::Result<()> {
     let path = fs::canonicalize(path)?;
