@@ -43,7 +43,7 @@ pub(crate) use answer::{Answer, Live, Rows, Wanted};
 pub(crate) use copies::{Copied, Inventory, Members};
 pub(crate) use file::{Counted, HistoryError, Store};
 pub(crate) use keys::{is_key, other_keys};
-pub(crate) use nodes::{Event, Leader, NodeEventKind, Recorded};
+pub(crate) use nodes::{Event, Leader, NodeEventKind, Recorded, Roster};
 pub(crate) use notes::{Notes, UserNote};
 pub(crate) use upkeep::Group;
 

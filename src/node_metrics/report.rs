@@ -70,8 +70,8 @@ pub(crate) struct Commands {
     /// For each node, the row of the table with all its requests. There is at least one in each column for which the node has
     /// told them.
     nodes: BTreeMap<String, usize>,
-    /// The members of the cluster, whether they tell their requests or not.
-    members: Vec<String>,
+    /// The members of the cluster, whether they tell their requests or not, and in which columns each is one.
+    members: Vec<(String, Vec<bool>)>,
 }
 
 /// Whose requests are known at some time, if they are not those of all nodes.
@@ -116,20 +116,33 @@ impl Commands {
         Self { step_ms, table, rows, nodes, members: Vec::new() }
     }
 
-    /// The same, in a cluster with these nodes: their ids, or their names if the ids are not known.
-    pub(crate) fn in_cluster(self, members: Vec<String>) -> Self {
-        Self { members, ..self }
+    /// Adds a node of the cluster: its id, or its name if the id is not known. `is_member` gets the end of each column.
+    pub(crate) fn add_member(&mut self, node: String, is_member: impl Fn(i64) -> bool) {
+        self.members.push((node, self.ends().iter().copied().map(is_member).collect()));
+        self.members.sort_by(|a, b| a.0.cmp(&b.0));
+    }
+
+    /// The same, in a cluster that always has these nodes.
+    #[cfg(test)]
+    pub(crate) fn in_cluster(mut self, members: Vec<String>) -> Self {
+        self.members.clear();
+        for member in members {
+            self.add_member(member, |_| true);
+        }
+        self
     }
 
     /// Which nodes have told their requests in all of these `times`, and which have not. `None` if all have.
     pub(crate) fn partial(&self, times: &[Range<usize>]) -> Option<Partial> {
         let measured = self.nodes().filter(|node| times.iter().all(|columns| self.knows(node, columns)));
         let measured: Vec<_> = measured.map(str::to_owned).collect();
+        let last = times.iter().map(|columns| columns.end).max().unwrap_or_default().saturating_sub(1);
+        let members = self.members.iter().filter(|(_, is_member)| is_member.get(last) != Some(&false));
         // A member whose id is not known can be any of them.
-        if measured.len() >= self.members.len() {
+        if measured.len() >= members.clone().count() {
             return None;
         }
-        let missing = self.members.iter().filter(|member| !measured.contains(member)).cloned().collect();
+        let missing = members.map(|(member, _)| member).filter(|member| !measured.contains(member)).cloned().collect();
         Some(Partial { measured, missing })
     }
 

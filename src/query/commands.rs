@@ -1,13 +1,13 @@
 //! How often clients used each command, and how long it took: from the history.
 
-use std::{slice, sync::Arc};
+use std::{collections::BTreeSet, slice, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
 use super::matrix::{NotReserved, read};
 use crate::{
     elastickv::Outcome,
-    history::{Counted, History},
+    history::{Counted, History, Roster},
     matrix::{MatrixQuery, to_f64},
     node_metrics::{Command, Commands, Protocol},
     nodes::{Context, Memory, Snapshot},
@@ -33,15 +33,25 @@ pub(crate) async fn recorded_commands(
     let (answer, mut memory) = read(context, history, Counted::Commands, times, (usize::MAX, 3)).await?;
     memory.shrink((answer.table.values.len() * (size_of::<u64>() + size_of::<u32>())) as u64);
     let step_ms = answer.step_ms.filter(|_| !answer.table.rows.is_empty());
-    Ok(step_ms.map(|step_ms| (Commands::new(answer.table, step_ms).in_cluster(members(&context.snapshot)), memory)))
+    Ok(step_ms.map(|step_ms| {
+        let mut commands = Commands::new(answer.table, step_ms);
+        add_members(&mut commands, &answer.roster, &context.snapshot);
+        (commands, memory)
+    }))
 }
 
-/// The ids of all members of the cluster, or their names if the ids are not known.
-fn members(snapshot: &Snapshot) -> Vec<String> {
+/// An old incident is judged by the nodes that were members then. Where that is not recorded, it is those of today.
+fn add_members(commands: &mut Commands, roster: &Roster, snapshot: &Snapshot) {
     let asked = snapshot.each_once().into_iter().map(|node| node.id().unwrap_or_else(|| node.name.clone()));
-    let mut members: Vec<_> = asked.chain(snapshot.unlisted()).collect();
-    members.sort_unstable();
-    members
+    let mut today: BTreeSet<_> = asked.chain(snapshot.unlisted()).collect();
+    for (number, node) in roster.nodes() {
+        let Some(was_member) = roster.membership(number) else { continue };
+        let is_back = today.remove(node) && !was_member(i64::MAX);
+        commands.add_member(node.to_owned(), |end| is_back || was_member(end));
+    }
+    for node in today {
+        commands.add_member(node, |_| true);
+    }
 }
 
 /// The answer as JSON.

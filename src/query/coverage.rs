@@ -18,6 +18,12 @@ use crate::{
 /// history, without anything being wrong.
 const LATE: usize = 2;
 
+/// The first of these columns has ended at most so many windows ago: the newest one is itself up to three windows old.
+const LATE_WINDOWS: i64 = 4;
+
+/// The nodes' default window. Nodes with shorter ones may be as late, because they can be recorded in columns of this width.
+const MINUTE_MS: i64 = 60_000;
+
 /// Most gaps of a node in an answer. A node that comes and goes all day would have hundreds.
 const MAX_GAPS: usize = 16;
 
@@ -83,7 +89,7 @@ impl Coverage {
         block: &FanoutBlock,
         to_unix_ms: Option<i64>,
     ) -> Self {
-        let columns = Columns::new(answer, made, snapshot.clock().now_ms(), to_unix_ms);
+        let columns = Columns::new(answer, made, snapshot, to_unix_ms);
         let (roster, is_now) = (&answer.roster, is_until_now(snapshot, to_unix_ms));
         let current: Vec<_> = snapshot.each_once().into_iter().map(|node| (roster.number_of(&node), node)).collect();
         let mut nodes = Vec::new();
@@ -184,23 +190,26 @@ struct Columns<'a> {
     step_ms: i64,
     /// Without those after the wanted time, and without a last one that is not over.
     count: usize,
-    /// Whether nodes may still report the last ones.
-    may_be_late: bool,
+    /// Nodes may still report the columns that end at this time or later, Unix milliseconds.
+    late_from_ms: i64,
     /// Whether nodes may have begun to count after the first ones.
     is_beginning: bool,
 }
 
 impl<'a> Columns<'a> {
-    fn new(answer: &'a history::Answer, made: Made, now_ms: i64, to_unix_ms: Option<i64>) -> Self {
+    fn new(answer: &'a history::Answer, made: Made, snapshot: &Snapshot, to_unix_ms: Option<i64>) -> Self {
         let (table, step_ms) = (&answer.table, answer.step_ms.unwrap_or_default());
         let ends = &table.ends[..table.ends.partition_point(|end| to_unix_ms.is_none_or(|to| *end < to))];
         // A wide column has no nodes until all its windows are recorded.
         let count = ends.len() - usize::from(table.nodes[..ends.len()].last().is_some_and(Vec::is_empty));
-        let is_recent = ends.last().is_some_and(|end| now_ms.saturating_sub(*end) <= 3 * step_ms);
+        // A column can be an hour wide, but a node is late only by some of its windows.
+        let windows = snapshot.all().filter_map(|node| node.state.get().own_step_ms);
+        let late_from_ms = snapshot.clock().now_ms() - LATE_WINDOWS * windows.fold(MINUTE_MS, i64::max).min(step_ms);
         let is_beginning =
             table.ends.first().is_some_and(|first| answer.oldest.is_none_or(|oldest| *first < oldest + step_ms));
         let is_matrix = made != Made::Keys;
-        Self { answer, step_ms, count, may_be_late: is_matrix && is_recent, is_beginning: is_matrix && is_beginning }
+        let late_from_ms = if is_matrix { late_from_ms } else { i64::MAX };
+        Self { answer, step_ms, count, late_from_ms, is_beginning: is_matrix && is_beginning }
     }
 
     /// A node that this daemon asks. `number` is that in the history.
@@ -235,8 +244,9 @@ impl<'a> Columns<'a> {
             let (first, end) = (start, start + run.len());
             start = end;
             let is_last = end == ends.len();
-            let is_usual =
-                run.len() <= LATE && (is_last && self.may_be_late || first == 0 && !is_last && self.is_beginning);
+            // A node that is in none of the columns may have been down for days.
+            let is_late = is_last && ends[first] >= self.late_from_ms && (first > 0 || self.is_beginning);
+            let is_usual = run.len() <= LATE && (is_late || first == 0 && !is_last && self.is_beginning);
             if run[0] && !is_usual {
                 gaps.push(Gap { from_unix_ms: ends[first] - self.step_ms, to_unix_ms: ends[end - 1] });
                 included = !is_last;
@@ -298,6 +308,24 @@ mod tests {
         assert_eq!(told(&minutes, &[], 5), ["3 of 3 nodes", "n3 is missing from 2 to 4"]);
         let all = ["2 of 3 nodes", "n3 is missing several times between 2 and 7", "n1 is missing from 5 to 6"];
         assert_eq!(told(&minutes, &[], 7), all);
+    }
+
+    #[test]
+    fn a_node_may_be_late_by_some_windows_but_not_by_some_hours() {
+        let snapshot = Arc::new(Nodes::default()).snapshot(1, Arc::new(Config::default()), Trust::default(), None);
+        let is_included = |step_ms: i64, nodes: &[&[u32]]| {
+            let (mut answer, now_ms) = (history::Answer::default(), snapshot.clock().now_ms());
+            answer.table.ends = (0..).take(nodes.len()).map(|age| now_ms - age * step_ms).collect();
+            answer.table.ends.reverse();
+            answer.table.nodes = nodes.iter().map(|nodes| nodes.to_vec()).collect();
+            (answer.step_ms, answer.oldest) = (Some(step_ms), Some(0));
+            Columns::new(&answer, Made::Recorded, &snapshot, None)
+                .of("n2", |_| true, |nodes| nodes.contains(&2))
+                .included
+        };
+        assert!(is_included(MINUTE, &[&[1, 2], &[1], &[1]]));
+        assert!(!is_included(60 * MINUTE, &[&[1, 2], &[1], &[1]]));
+        assert!(!is_included(MINUTE, &[&[1], &[1]]));
     }
 
     #[test]

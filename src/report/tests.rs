@@ -140,7 +140,7 @@ fn what_was_not_recorded_is_not_told_as_nothing() {
         |node: &str, gaps| json!({"node": node, "entry": null, "is_member": true, "included": true, "gaps": gaps});
     let coverage =
         serde_json::from_value(json!([node("n1", json!([])), node("n2", gaps), node("n3", json!([]))])).unwrap();
-    let text = told(&Story { notes: None, coverage, ..story(finding, traffic) });
+    let text = Story { notes: None, coverage, ..story(finding, traffic) }.markdown();
     for part in [
         "█???█",
         "? not recorded",

@@ -142,3 +142,14 @@ fn a_command_is_not_slow_because_the_metrics_of_a_fast_node_end() {
     let commands = commands.without("n2", 40..50).in_cluster(vec!["n1".to_owned(), "n2".to_owned()]);
     assert_eq!(summaries(&commands), [""; 0]);
 }
+
+#[test]
+fn the_metrics_of_a_node_are_missing_only_while_it_is_a_member() {
+    let mut commands = Commands::of(&[("n1", "redis:GET:done:5000", vec![60; 100])]);
+    let ends = commands.ends().to_vec();
+    commands.add_member("n1".to_owned(), |_| true);
+    commands.add_member("left".to_owned(), |end| end < ends[20]);
+    commands.add_member("joined".to_owned(), |end| end >= ends[80]);
+    let missing = |columns| commands.partial(&[0..5, columns]).map(|partial| partial.missing.concat());
+    assert_eq!([10..15, 40..50, 90..95].map(missing), [Some("left".into()), None, Some("joined".into())]);
+}
