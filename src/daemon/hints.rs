@@ -50,8 +50,11 @@ impl Checked<'_> {
 
     fn admin_listener(&self) -> Option<Hint> {
         let nodes = self.failing(|node, reason| reason == Reason::Refused && node.last_success.is_none())?;
-        let step =
-            start_with("--adminEnabled --adminListen 0.0.0.0:8080", "ADMIN_ENABLED=true ADMIN_ADDRESS=0.0.0.0:8080");
+        // A node refuses to start with this address and no certificate.
+        let step = start_with(
+            "--adminEnabled --adminListen 0.0.0.0:8080 --adminTLSCertFile FILE --adminTLSKeyFile FILE",
+            "ADMIN_ENABLED=true ADMIN_ADDRESS=0.0.0.0:8080 ADMIN_TLS_CERT_FILE=FILE ADMIN_TLS_KEY_FILE=FILE",
+        );
         Some(text(format!("Nothing is known of {nodes}. If the nodes run, their admin port is closed. {step}")))
     }
 
