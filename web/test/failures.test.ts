@@ -1,4 +1,5 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
+import { getJson } from "../src/data/request";
 import { causeProblem, signInProblem } from "../src/text/failures";
 
 const failure = (status: number, code: string, message = "because of a test") => ({
@@ -23,4 +24,12 @@ describe("a sign-in that failed", () => {
 test("the daemon says why there is no answer about a cell", () => {
   expect(causeProblem(failure(503, "no_node_answered"))).toBe("Because of a test.");
   expect(causeProblem(failure(0, ""))).toContain("did not answer");
+});
+
+test("after an overdue answer, the next one of this path is awaited longer", async () => {
+  const timeout = vi.spyOn(AbortSignal, "timeout");
+  vi.stubGlobal("fetch", () => Promise.reject(new DOMException("too late", "TimeoutError")));
+  for (const url of ["/slow?a", "/slow?b", "/slow?c", "/other"]) await getJson(url);
+  vi.unstubAllGlobals();
+  expect(timeout.mock.calls.flat()).toEqual([15_000, 30_000, 60_000, 15_000]);
 });

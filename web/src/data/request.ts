@@ -93,19 +93,27 @@ export function failureOf(status: number, body: string): Failure {
 
 export type JsonAnswer<T> = { json: T } | { failure: Failure };
 
+/** The paths whose answer was overdue, and how long to wait for the next one: with a long `fanout.timeout`, it may be on its way. */
+const patience = new Map<string, number>();
+/** Longer than any useful `fanout.timeout`. */
+const MAX_PATIENCE_MS = 8 * OVERDUE_MS;
+
 /** Asks the daemon for anything but a matrix. An answer without a body is null. */
 export async function getJson<T>(url: string, request: RequestInit = {}): Promise<JsonAnswer<T>> {
+  const [path] = url.split("?");
+  const waitMs = patience.get(path) ?? OVERDUE_MS;
   try {
     const response = await fetch(url, {
       headers: { accept: "application/json" },
       cache: "no-store",
-      signal: AbortSignal.timeout(OVERDUE_MS),
+      signal: AbortSignal.timeout(waitMs),
       ...request,
     });
     const body = await response.text();
     return response.ok ? { json: JSON.parse(body || "null") as T } : { failure: failureOf(response.status, body) };
   } catch (error) {
     const { name, message } = error as Error;
+    if (name === "TimeoutError") patience.set(path, Math.min(2 * waitMs, MAX_PATIENCE_MS));
     // After a timeout, the browser closes the connection. So the next request uses another one.
     return { failure: name === "TimeoutError" ? OVERDUE : { status: 0, code: "", message, fanout: null } };
   }

@@ -44,7 +44,9 @@ export interface Config {
   effective?: Record<string, Record<string, unknown>>;
   origins?: Record<string, string>;
   pending_restart?: { key: string; running: unknown; on_disk: unknown }[];
-  watch?: { mode: string; paths: string[] } | null;
+  adjusted?: { key: string; configured: unknown; in_use: unknown; why: string }[];
+  /** `lost` has the mounted files that were replaced on the host. */
+  watch?: { mode: string; paths: string[]; lost?: string[] } | null;
   peers?: Peer[];
   membership?: MemberSource[];
 }

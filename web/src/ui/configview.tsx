@@ -39,6 +39,7 @@ export function ConfigView() {
           <Pending current={current} />
           <Peers peers={current.peers ?? []} />
           <Members sources={current.membership ?? []} />
+          <Adjusted current={current} />
           <Values current={current} />
         </>
       )}
@@ -80,6 +81,11 @@ function Running({ current }: { current: Config }) {
           </div>
         </div>
       )}
+      {watch?.lost?.map((path) => (
+        <p key={path} class="banner banner-bad" role="alert">
+          Edits of {path} don't arrive: it is mounted, and was replaced on the host. Restart the container.
+        </p>
+      ))}
       <Pairs
         pairs={[
           [
@@ -131,6 +137,24 @@ function Pending({ current }: { current: Config }) {
         label="Keys that wait for a restart"
         heads={["Key", "Running", "On disk"]}
         rows={pending.map(({ key, running, on_disk }) => [key, valueText(running), valueText(on_disk)])}
+      />
+    </Card>
+  );
+}
+
+function Adjusted({ current: { adjusted = [] } }: { current: Config }) {
+  if (adjusted.length === 0) return null;
+  return (
+    <Card title="Adjusted by the daemon">
+      <Table
+        label="Values that the daemon has adjusted"
+        heads={["Key", "Configured", "In use", "Why"]}
+        rows={adjusted.map(({ key, configured, in_use, why }) => [
+          key,
+          valueText(configured),
+          in_use === null ? "nothing" : valueText(in_use),
+          why,
+        ])}
       />
     </Card>
   );
