@@ -2,7 +2,7 @@
 
 mod hosts;
 
-use std::{env, fs, sync::Arc, thread, time::Duration};
+use std::{env, fs, sync::Arc, time::Duration};
 
 use async_std::task;
 use jiff::Timestamp;
@@ -350,8 +350,11 @@ fn a_node_is_asked_once_for_the_times_of_its_windows_and_not_for_each_series() {
 
 #[test]
 fn a_daemon_that_listens_on_loopback_asks_no_daemon_of_another_host() {
-    let (network, daemon) = beside_recorder("", NodeAnswer::new(200, "{}"));
-    thread::sleep(SECOND);
+    let folder = tempfile::tempdir().unwrap();
+    let record = format!("auth.mode = 'none'\nhistory.dir = '{}'", folder.path().display());
+    let (network, daemon) = beside_recorder(&record, NodeAnswer::new(200, "{}"));
+    // A daemon looks for the others before it records.
+    task::block_on(eventually("the recorder", async || network.calls(B, MATRIX_PATH).pop()));
     daemon.matrix("").assert_responded(2, 2);
     assert!(network.all_calls().iter().all(|(address, _)| address != RECORDER));
 }

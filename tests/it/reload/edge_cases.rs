@@ -31,6 +31,8 @@ fn edits_during_the_shutdown_are_ignored() {
     fs::write(&file, format!("server.listen = '127.0.0.1:0'\nauth.mode = 'none'\n{text}\n")).unwrap();
     let mut daemon = DaemonProcess::with_file(folder, &file);
     let address = daemon.address;
+    // Without the shutdown, the edit would be noticed at once.
+    daemon.wait_for_config("the watches", |config| config["watch"]["mode"] == "inotify");
     let in_flight = thread::spawn(move || get(address, "/admin/api/v1/keyviz/matrix", ""));
     let called = peer.accept().unwrap();
     daemon.signal("-TERM");

@@ -48,8 +48,11 @@ fn readiness_is_reported_once_with_generation_and_peers() {
     let (daemon, systemd) = start(PEERS, None);
     // When the daemon answers commands, its start is over.
     daemon.ask_socket("status");
-    thread::sleep(Duration::from_millis(500));
-    assert_eq!(systemd.messages(), ["READY=1\nSTATUS=generation 1, 2 peers, none asked yet\n"]);
+    daemon.signal("-TERM");
+    let is_stopping = |message: &String| message.contains("STOPPING=1");
+    let mut messages = systemd.wait_for_messages("the shutdown", |messages| messages.iter().any(is_stopping));
+    messages.truncate(messages.iter().position(is_stopping).unwrap());
+    assert_eq!(messages, ["READY=1\nSTATUS=generation 1, 2 peers, none asked yet\n"]);
 }
 
 #[test]
