@@ -22,7 +22,7 @@ use super::{node::Endpoint, routes::Routes};
 use crate::{
     config::{AdminUrl, Config, PeerEntry, RaftAddress, host_and_port},
     elastickv::RAFT_PORT,
-    lookup::{interface_addresses, look_up},
+    lookup::{interface_addresses, look_up_current},
     raft::{self, RaftError},
     words::words,
 };
@@ -273,7 +273,7 @@ fn shown(url: &Url) -> String {
 
 /// The nodes at all addresses of the name in `url`, sorted by address.
 async fn members_at(url: &Url) -> Result<Vec<Member>, String> {
-    let found = look_up(url, TIMEOUT).await.map_err(|error| error.to_string())?;
+    let found = look_up_current(url, TIMEOUT).await.map_err(|error| error.to_string())?;
     let mut addresses = of_one_family(&found).await;
     addresses.sort_unstable();
     addresses.dedup();
