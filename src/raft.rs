@@ -322,6 +322,7 @@ async fn call(sender: SendRequest<Bytes>, url: &Url, method: &Method) -> Result<
     let request = Request::post(format!("{url}{}", method.path))
         .header(CONTENT_TYPE, "application/grpc")
         .header(TE, "trailers")
+        .header("grpc-accept-encoding", "identity")
         .body(())
         .map_err(|error| RaftError::Address(error.to_string()))?;
     let (answer, mut request) = sender.ready().await?.send_request(request, false)?;

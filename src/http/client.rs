@@ -22,7 +22,7 @@ use hyper::{
     Request, Response,
     body::{Body, Frame, Incoming, SizeHint},
     client::conn::http1::{self, Connection},
-    header::{CONNECTION, HOST, HeaderValue},
+    header::{ACCEPT_ENCODING, CONNECTION, HOST, HeaderValue},
 };
 use rustix::io::Errno;
 use smol_hyper::rt::FuturesIo;
@@ -114,6 +114,8 @@ pub(super) fn to_hyper(request: &mut http::Request) -> Result<Request<Outgoing>,
     if let Some(WideAuthorization(value)) = request.ext().get() {
         headers.insert(hyper::header::AUTHORIZATION, value.clone());
     }
+    // Without this header, any encoding is allowed (RFC 9110 §12.5.3).
+    headers.entry(ACCEPT_ENCODING).or_insert(HeaderValue::from_static("identity"));
     if let Ok(host) = HeaderValue::try_from(&url[Position::BeforeHost..Position::AfterPort]) {
         headers.insert(HOST, host);
     }
@@ -293,7 +295,12 @@ impl<T: AsyncRead + Unpin> AsyncRead for Wire<T> {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
-        let read = Pin::new(&mut self.inner).poll_read(cx, buf);
+        let read = match Pin::new(&mut self.inner).poll_read(cx, buf) {
+            // We ask servers to close the connection, and many do so without TLS's `close_notify`. A body that is cut short is
+            // noticed as it is without TLS: by its declared length, or because it is not valid.
+            Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(0)),
+            read => read,
+        };
         if let Poll::Ready(Ok(bytes)) = read {
             self.until_pause = self.until_pause.saturating_sub(bytes);
             self.received.fetch_add(bytes, Ordering::Relaxed);
@@ -423,7 +430,7 @@ fn cause(error: &hyper::Error) -> Option<&io::Error> {
 
 #[cfg(test)]
 mod tests {
-    use futures_util::{AsyncReadExt, AsyncWriteExt, FutureExt, io::Cursor};
+    use futures_util::{AsyncReadExt, AsyncWriteExt, FutureExt, TryStreamExt, io::Cursor, stream};
 
     use super::*;
 
@@ -448,6 +455,15 @@ mod tests {
             assert!(stream.read(&mut [0]).now_or_never().is_none());
         }
         assert_eq!(received.load(Ordering::Relaxed), 2 * PACE);
+    }
+
+    #[test]
+    fn tls_that_ends_without_a_last_message_is_the_end_of_the_stream() {
+        let cut_off = stream::iter([Ok(&b"answer"[..]), Err(io::ErrorKind::UnexpectedEof.into())]).into_async_read();
+        let mut stream = Wire { is_asked: true, ..Wire::new(cut_off, Arc::default()) };
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).now_or_never().unwrap().unwrap();
+        assert_eq!(answer, "answer");
     }
 
     #[test]

@@ -26,6 +26,12 @@ use crate::http::{CertificateName, ConnectTimeout, SentStatus, Trust, WireError,
 /// The header with the random id of the process that answers.
 pub const INSTANCE_HEADER: &str = "X-Keyviz-Instance";
 
+/// All paths of a node's admin port begin with this, and so do those of a daemon.
+const ADMIN_PATHS: &str = "/admin/";
+
+/// What we can read at other paths: metrics in the text format of Prometheus.
+const TEXT: &str = "text/plain; version=0.0.4, text/plain; q=0.5";
+
 /// What a call waits for at first.
 const TURN: &str = "its turn: this daemon has too many calls to nodes open";
 
@@ -73,7 +79,10 @@ impl Client {
         url.set_query(Some(query).filter(|query| !query.is_empty()));
         let mut request = Request::new(method, url);
         request.insert_header(GUARD_HEADER, caller.next_guard().to_string());
-        request.insert_header(headers::ACCEPT, "application/json");
+        request.insert_header(headers::ACCEPT, if path.starts_with(ADMIN_PATHS) { "application/json" } else { TEXT });
+        request.insert_header(headers::ACCEPT_ENCODING, "identity");
+        // A cache on the way would repeat an old matrix, or the 404 of a node that was starting.
+        request.insert_header(headers::CACHE_CONTROL, "no-cache, no-transform");
         if let Some(cookies) = caller.credentials.cookie_header() {
             request.insert_header(headers::COOKIE, cookies);
         }
@@ -113,11 +122,11 @@ impl Context {
         let instance = self.snapshot.nodes.instance();
         let ourselves = response.header(INSTANCE_HEADER).is_some_and(|id| id.as_str() == instance);
         let mut encodings = response.header(headers::CONTENT_ENCODING).into_iter().flatten().map(HeaderValue::as_str);
-        let encoding = encodings.find(|encoding| !encoding.eq_ignore_ascii_case("identity"));
+        let encoding = encodings.find(|encoding| !encoding.is_empty() && !encoding.eq_ignore_ascii_case("identity"));
         let failure = if SentStatus::of(response) != 200 {
             other_status(response, &self.caller.credentials.redactor(), deadline).await
         } else if let Some(encoding) = encoding {
-            // We did not ask for it. Otherwise, the error would be about invalid JSON.
+            // We have ruled it out. Otherwise, the error would be about invalid JSON.
             Failure::new(Reason::Decode, format!("content-encoding {encoding:?} was not asked for"))
         } else if ourselves {
             Failure::new(Reason::Aggregate, "this address leads back to this daemon")

@@ -170,7 +170,9 @@ fn a_call_has_only_the_necessary_headers() {
     let mut fields: Vec<_> = request.head.trim_end().lines().skip(1).map(str::to_lowercase).collect();
     fields.sort_unstable();
     let expected = [
+        "accept-encoding: identity".to_owned(),
         "accept: application/json".to_owned(),
+        "cache-control: no-cache, no-transform".to_owned(),
         "connection: close".to_owned(),
         format!("cookie: admin_session={SESSION}"),
         format!("host: {}", peer.name()),

@@ -105,7 +105,10 @@ fn the_request_has_no_unexpected_headers() {
         assert_eq!(line, "GET /a%20b?c=d HTTP/1.1");
         let mut fields: Vec<_> = fields.lines().collect();
         fields.sort_unstable();
-        assert_eq!(fields, ["connection: close", &format!("host: {address}"), "x-admin-fanout-peer: 1"]);
+        assert_eq!(
+            fields,
+            ["accept-encoding: identity", "connection: close", &format!("host: {address}"), "x-admin-fanout-peer: 1"]
+        );
     });
 }
 
