@@ -185,9 +185,9 @@ pub(super) struct DaemonArgs {
     pub(super) url: Option<String>,
     #[command(flatten)]
     pub(super) session: SessionArgs,
-    /// How long to wait for the answer, such as 30s. Choose more than the daemon's fanout.timeout
-    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = humantime::parse_duration)]
-    pub(super) timeout: Duration,
+    /// How long to wait for the answer, such as 30s. If not given: 1m, or 10 times fanout.timeout if that is longer
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    pub(super) timeout: Option<Duration>,
 }
 
 #[derive(Debug, Args)]

@@ -234,7 +234,7 @@ fn seen_by_daemon(args: &PeersArgs, config: Option<&Path>, from: i64) -> Result<
     struct OfNodes {
         fanout: FanoutBlock,
     }
-    let daemon = DaemonArgs { url: args.url.clone(), session: args.session.clone(), timeout: Duration::from_mins(1) };
+    let daemon = DaemonArgs { url: args.url.clone(), session: args.session.clone(), timeout: None };
     let client = Client::new(&daemon, Role::ReadOnly, config)?;
     let (status, body) = client.get(MATRIX_PATH, &format!("rows=1&from_unix_ms={from}"))?;
     serde_json::from_slice(&body).map(|OfNodes { fanout }| fanout).map_err(|_| client.refused(status, &body))
@@ -283,7 +283,6 @@ pub(super) fn reload(args: &ControlArgs, config: Option<&Path>) -> Result {
 
 /// `keyviz-fanout status`
 pub(super) fn status(args: &ControlArgs, config: Option<&Path>) -> Result {
-    // The daemon first checks its nodes, which takes up to 3 seconds.
     let (answer, status): (_, Status) = ask_control(args, config, Command::Status, Duration::from_secs(10))?;
     // Until it is restarted, the daemon may have an earlier version than this command.
     let status = if answer.get("unlisted").is_none() { status.with_last_results() } else { status };

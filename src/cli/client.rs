@@ -29,10 +29,13 @@ use super::{
 use crate::{
     config::{Access, Config, ETC, FoundBy, OpenError, beside, discover, read_config, read_named, readable_part},
     daemon::control::{self, Command},
-    http::{CertificateName, HyperClient, Trust, is_certificate_for, names_in_certificate},
+    http::{CertificateName, ConnectTimeout, HyperClient, Trust, is_certificate_for, names_in_certificate},
     nodes::{FanoutBlock, interface_addresses},
     session::Role,
 };
+
+/// An answer can take so many times `fanout.timeout`: for findings, the daemon asks its nodes several times in a row.
+const ROUNDS: u32 = 10;
 
 /// A daemon, and what is sent to it.
 pub(super) struct Client {
@@ -42,6 +45,7 @@ pub(super) struct Client {
     certificate_name: Option<String>,
     session: Session,
     timeout: Duration,
+    connect_timeout: ConnectTimeout,
 }
 
 impl Client {
@@ -52,7 +56,7 @@ impl Client {
         if session.is_stored {
             client.require_privacy("session")?;
         }
-        Ok(Self { session, timeout: args.timeout, ..client })
+        Ok(Self { session, timeout: args.timeout.unwrap_or(client.timeout), ..client })
     }
 
     /// Also returns the configuration file of this host, if there is one.
@@ -75,8 +79,11 @@ impl Client {
             Some((chain, name)) => (trust.with_pinned(&chain), Some(name)),
             None => (trust, None),
         };
-        // The daemon waits for its nodes for `fanout.timeout`.
-        Ok((Self { url, trust, certificate_name, session: Session::default(), timeout: Duration::from_mins(1) }, file))
+        let fanout = file.as_ref().map(|file| &file.config.fanout);
+        let timeout = fanout.map_or(Duration::ZERO, |fanout| ROUNDS * fanout.timeout).max(Duration::from_mins(1));
+        let connect_timeout = fanout.map_or(Duration::ZERO, |fanout| fanout.connect_timeout);
+        let connect_timeout = ConnectTimeout(connect_timeout.max(ConnectTimeout::default().0));
+        Ok((Self { url, trust, certificate_name, session: Session::default(), timeout, connect_timeout }, file))
     }
 
     /// Scheme, host and port of the daemon.
@@ -129,6 +136,7 @@ impl Client {
         if let Some(name) = &self.certificate_name {
             request.ext_mut().insert(CertificateName(name.clone()));
         }
+        request.ext_mut().insert(self.connect_timeout);
         if let Some(cookies) = self.session.credentials.cookie_header() {
             request.insert_header("Cookie", cookies);
         }
@@ -296,7 +304,10 @@ pub(super) fn ask_control<T: DeserializeOwned>(
         Some(socket) => (socket.clone(), String::new()),
         None => find_socket(ConfigFile::read(config).map_err(misused)?)?,
     };
-    let answer = wait_for("the daemon", control::ask(&socket, command, within));
+    let answer = match command {
+        Command::Status => wait_for("the daemon", control::ask_while_alive(&socket, command, within)),
+        _ => wait_for("the daemon", control::ask(&socket, command, within)),
+    };
     let answer = answer.map_err(|error| failed(format!("{error}{}", if error.is_absent { &hint } else { "" })))?;
     let parsed = T::deserialize(&answer).map_err(|error| failed(format!("can't read the daemon's answer: {error}")))?;
     Ok((answer, parsed))

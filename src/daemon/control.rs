@@ -9,6 +9,7 @@ use std::{
     os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt},
     panic::AssertUnwindSafe,
     path::{Path, PathBuf},
+    pin::pin,
     time::Duration,
 };
 
@@ -91,6 +92,22 @@ pub(crate) async fn ask(path: &Path, command: Command, within: Duration) -> Resu
     match answer.get("error").and_then(Value::as_str) {
         Some(error) => Err(failed(format!("it refuses: {error}"))),
         None => Ok(answer),
+    }
+}
+
+/// Like [`ask`], for a command that waits for nodes. Only the daemon knows how long they may take, so this waits as long as the
+/// daemon answers another command `within` this time.
+pub(crate) async fn ask_while_alive(path: &Path, command: Command, within: Duration) -> Result<Value, AskError> {
+    /// Three times the largest `fanout.timeout`.
+    const LONGEST: Duration = Duration::from_mins(15);
+    let mut answer = pin!(ask(path, command, LONGEST));
+    loop {
+        if let Ok(answer) = timeout(within / 2, &mut answer).await {
+            return answer;
+        }
+        if let Err(error) = ask(path, Command::Address, within).await {
+            return answer.now_or_never().unwrap_or(Err(error));
+        }
     }
 }
 

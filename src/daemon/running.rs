@@ -58,7 +58,7 @@ impl Running {
         tell: impl Fn(Step) + Send + Sync + 'static,
     ) -> Self {
         // The first answer must show the whole cluster, and what was recorded of it.
-        service.refresh_members().await;
+        service.first_members().await;
         let ((opened, is_open), recording) = (bounded::<()>(1), Arc::clone(&service));
         let recorder = background.spawn("the recorder", async move {
             recording.open_history().await;

@@ -35,6 +35,9 @@ use crate::{
 
 /// How often members are looked for while nothing happens.
 const MEMBERS_PERIOD: Duration = Duration::from_secs(30);
+/// How long the start waits for the members: enough with the default `fanout.timeout`. With a long one and a source that hangs,
+/// systemd would end the start.
+const FIRST_MEMBERS: Duration = Duration::from_secs(7);
 /// The shortest pause between two searches, even if nodes fail all the time.
 const MEMBERS_PAUSE: Duration = Duration::from_secs(1);
 
@@ -210,6 +213,12 @@ impl Service {
             }
             context.ask_for_ids().await;
         }
+    }
+
+    /// Begins [`Service::refresh_members`], and waits for it only as long as a start may be delayed.
+    pub(crate) async fn first_members(self: &Arc<Self>) {
+        let service = Arc::clone(self);
+        let _ = timeout(FIRST_MEMBERS, task::spawn(async move { service.refresh_members().await })).await;
     }
 
     /// Calls [`Service::refresh_members`] every 30 seconds, and soon after a node became unreachable or the configuration

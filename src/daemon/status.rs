@@ -25,7 +25,7 @@ use crate::{
     config::{Adjusted, Origin, Pending, SharedSettings, Source},
     matrix::Series,
     metrics::{Current, Format, Naming},
-    nodes::{Context, Failure, FoundIn, LastError, MemberSource, Node, OWN_TIMEOUT, Position, Reach, Reason, Role},
+    nodes::{Context, Failure, FoundIn, LastError, MemberSource, Node, Position, Reach, Reason, Role},
     query::Findings,
     questions::{KEYVIZ_DISABLED, check_node, lacks_labels},
     recorder::{Recording, SourceState},
@@ -184,9 +184,9 @@ impl Status {
             let context = own.context();
             context.ask_for_ids().await;
             let checks = join_all(running.peers.iter_mut().chain(&mut local).map(|node| node.check(&context)));
-            let findings = timeout(OWN_TIMEOUT, Box::pin(service.recorder.findings_now(&own)));
+            let findings = timeout(context.deadline.remaining(), Box::pin(service.recorder.findings_now(&own)));
             // Of a source that takes longer, the result before is shown.
-            let sources = timeout(OWN_TIMEOUT, Box::pin(service.recorder.sources.check(&own)));
+            let sources = timeout(context.deadline.remaining(), Box::pin(service.recorder.sources.check(&own)));
             let (_, now, _, labels) = join4(checks, findings, sources, lacks_labels(&context)).await;
             (found, has_no_labels) = (now.unwrap_or(found), labels);
         }
@@ -392,8 +392,7 @@ impl Service {
             ("config_shared_hash", "Hash of the settings that should be equal on all hosts", shared_hash),
         ]);
         // This is asked now, so that it is true also if nobody has asked for a long time. Peers have a breaker for this.
-        if let Some(node) = snapshot.local.as_ref().and_then(|local| local.endpoint()) {
-            let is_up = snapshot.client.is_reachable(node, snapshot.timeout().min(OWN_NODE_TIMEOUT)).await;
+        if let Some(is_up) = snapshot.is_local_up(OWN_NODE_TIMEOUT).await {
             numbers.push(("own_node_up", "1 if the node on this host answers, 0 if not", is_up.into()));
         }
         let Recording { dir, size, from_unix_ms, last_write, error, .. } = self.recorder.state();

@@ -41,8 +41,9 @@ const MAX_POSTED: u64 = 16 << 10;
 /// Bytes that an error message shows of a body.
 const SHOWN_OF_A_BODY: usize = 512;
 
-/// How long to wait for the body of an error. The status is known already and must not get lost if the body stalls.
-const PATIENCE_FOR_AN_ERROR: Duration = Duration::from_millis(250);
+/// The body of an error is awaited for this part of the timeout, 250 ms by default. The status is known already and must not get
+/// lost if the body stalls.
+const PART_FOR_AN_ERROR: u32 = 8;
 
 /// If an answer can't be larger than this, it is read without a reservation. So it never waits for memory. Bytes.
 const UNCOUNTED: u64 = 1 << 20;
@@ -56,6 +57,8 @@ pub(crate) struct Client {
     pub(super) http: surf::Client,
     pub(super) trust: Trust,
     pub(super) connect_timeout: Duration,
+    /// See [`own_timeout`](super::own_timeout).
+    pub(super) own_timeout: Duration,
     pub(super) limits: Arc<Limits>,
 }
 
@@ -124,7 +127,8 @@ impl Context {
         let mut encodings = response.header(headers::CONTENT_ENCODING).into_iter().flatten().map(HeaderValue::as_str);
         let encoding = encodings.find(|encoding| !encoding.is_empty() && !encoding.eq_ignore_ascii_case("identity"));
         let failure = if SentStatus::of(response) != 200 {
-            other_status(response, &self.caller.credentials.redactor(), deadline).await
+            let patience = (self.snapshot.client.own_timeout / PART_FOR_AN_ERROR).min(deadline.remaining() / 2);
+            other_status(response, &self.caller.credentials.redactor(), patience).await
         } else if let Some(encoding) = encoding {
             // We have ruled it out. Otherwise, the error would be about invalid JSON.
             Failure::new(Reason::Decode, format!("content-encoding {encoding:?} was not asked for"))
@@ -163,13 +167,13 @@ impl Context {
 }
 
 /// Reads only as much of an error's body as the message shows.
-async fn other_status(response: &mut Response, redactor: &Redactor, deadline: Deadline) -> Failure {
+async fn other_status(response: &mut Response, redactor: &Redactor, patience: Duration) -> Failure {
     let status = SentStatus::of(response);
     let wanted = (SHOWN_OF_A_BODY + redactor.lookahead()).max(4 << 10) as u64;
     let (mut reader, mut body) = (response.take_body().take(wanted), Vec::new());
     let reading = reader.read_to_end(&mut body);
     // After a timeout or an error, the message shows what came until then.
-    let _ = timeout(PATIENCE_FOR_AN_ERROR.min(deadline.remaining() / 2), reading).await;
+    let _ = timeout(patience, reading).await;
     let text = String::from_utf8_lossy(&body);
     let shown = redactor.clean_prefix(text.trim_end(), SHOWN_OF_A_BODY);
     let message = if shown.is_empty() { format!("status {status}") } else { format!("status {status}: {shown}") };

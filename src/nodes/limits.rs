@@ -17,7 +17,7 @@ use event_listener::Event;
 use futures_util::future::{Either, select};
 
 use super::failure::{Failure, Reason};
-use crate::process_limits::CALLS;
+use crate::{config::Config, process_limits::CALLS};
 
 /// Maximum number of requests that ask all nodes at the same time. Others wait.
 const REQUESTS: usize = 128;
@@ -28,6 +28,12 @@ const LEAST_BUDGET: u64 = 32 << 20;
 /// What to do if memory is short.
 const HELP: &str =
     "ask for a shorter range, or raise fanout.memory_budget (and the limit of the process, such as MemoryMax=)";
+
+/// How long nodes, their Raft ports and name servers have to answer what the daemon asks for itself: `fanout.timeout`, but at
+/// least its default. A shorter one is meant to keep the picture quick, and no picture waits for these calls.
+pub(crate) fn own_timeout(config: &Config) -> Duration {
+    config.fanout.timeout.max(Duration::from_secs(2))
+}
 
 /// The moment by which everything for one request must have happened.
 #[derive(Clone, Copy, Debug)]

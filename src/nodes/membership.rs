@@ -18,7 +18,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-use super::{node::Endpoint, routes::Routes};
+use super::{limits::own_timeout, node::Endpoint, routes::Routes};
 use crate::{
     config::{AdminUrl, Config, PeerEntry, RaftAddress, host_and_port},
     elastickv::RAFT_PORT,
@@ -27,21 +27,15 @@ use crate::{
     words::words,
 };
 
-/// Maximum time for one answer of DNS or Raft.
-const TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Maximum time to connect to an address, to find out whether a node listens there.
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
-
 /// What to do if no node of this host has the default port.
 const OTHER_PORT: &str = "; if the node's --address has another port than 50051, write that port into membership.raft, such as \
                           \"auto:50061\"";
 
-/// Most Raft addresses that are asked at the same time. More are asked only if these fail within [`TOTAL_TIMEOUT`].
+/// Most Raft addresses that are asked at the same time. More are asked only if these fail within [`ROUNDS`].
 const MAX_CONCURRENT: usize = 64;
 
-/// Maximum time to ask all Raft addresses. The daemon starts to serve only after this.
-const TOTAL_TIMEOUT: Duration = Duration::from_secs(4);
+/// To ask all Raft addresses may take so many times as long as to ask one.
+const ROUNDS: u32 = 2;
 
 /// Says who the peers are. [`Discovery`] is what the daemon uses.
 #[async_trait]
@@ -179,15 +173,18 @@ impl Membership for Discovery {
     }
 
     async fn refresh(&self, config: &Config) {
+        let within = own_timeout(config);
         let names = config.fanout.peers.iter().filter(|entry| entry.each_address);
-        let names = join_all(names.map(async |entry| (entry.entry.clone(), members_at(&entry.url).await)));
+        let names = join_all(names.map(async |entry| (entry.entry.clone(), members_at(&entry.url, config).await)));
         let raft = async {
-            let answer = timeout(TOTAL_TIMEOUT, raft_members(&config.membership.raft)).await;
-            answer.unwrap_or_else(|_| Err(format!("no address answered within {TOTAL_TIMEOUT:?}")))
+            let answer = timeout(ROUNDS * within, raft_members(&config.membership.raft, within)).await;
+            answer.unwrap_or_else(|_| {
+                Err(format!("no address answered within {}", humantime::format_duration(ROUNDS * within)))
+            })
         };
         let (names, raft) = join(names, raft).await;
         let routes = match &raft {
-            Ok((address, _)) => raft::routes(address, TIMEOUT).await.ok(),
+            Ok((address, _)) => raft::routes(address, within).await.ok(),
             Err(_) => None,
         };
         let mut found = self.lock();
@@ -272,9 +269,9 @@ fn shown(url: &Url) -> String {
 }
 
 /// The nodes at all addresses of the name in `url`, sorted by address.
-async fn members_at(url: &Url) -> Result<Vec<Member>, String> {
-    let found = look_up_current(url, TIMEOUT).await.map_err(|error| error.to_string())?;
-    let mut addresses = of_one_family(&found).await;
+async fn members_at(url: &Url, config: &Config) -> Result<Vec<Member>, String> {
+    let found = look_up_current(url, own_timeout(config)).await.map_err(|error| error.to_string())?;
+    let mut addresses = of_one_family(&found, config.fanout.connect_timeout).await;
     addresses.sort_unstable();
     addresses.dedup();
     let member = |address: SocketAddr| {
@@ -288,25 +285,24 @@ async fn members_at(url: &Url) -> Result<Vec<Member>, String> {
 /// A host can have an IPv4 and an IPv6 address, and DNS does not say which two belong together. With both, each host would be
 /// two nodes, and one of them may never answer. So if there are equally many of both, this returns the addresses of one family:
 /// the one in which more nodes accept connections, or else IPv4.
-async fn of_one_family(addresses: &[SocketAddr]) -> Vec<SocketAddr> {
+async fn of_one_family(addresses: &[SocketAddr], within: Duration) -> Vec<SocketAddr> {
     let (v4, v6): (Vec<_>, Vec<_>) = addresses.iter().copied().partition(SocketAddr::is_ipv4);
     if v4.len() != v6.len() {
         return [v4, v6].concat();
     }
-    let (answer_v4, answer_v6) = join(count_listening(&v4), count_listening(&v6)).await;
+    let (answer_v4, answer_v6) = join(count_listening(&v4, within), count_listening(&v6, within)).await;
     if answer_v6 > answer_v4 { v6 } else { v4 }
 }
 
-async fn count_listening(addresses: &[SocketAddr]) -> usize {
-    let calls =
-        addresses.iter().take(MAX_CONCURRENT).map(|address| timeout(CONNECT_TIMEOUT, TcpStream::connect(address)));
+async fn count_listening(addresses: &[SocketAddr], within: Duration) -> usize {
+    let calls = addresses.iter().take(MAX_CONCURRENT).map(|address| timeout(within, TcpStream::connect(address)));
     join_all(calls).await.iter().filter(|answer| matches!(answer, Ok(Ok(_)))).count()
 }
 
 /// The members that the first of these nodes lists, ordered by id, and that node's address.
-async fn raft_members(nodes: &[RaftAddress]) -> Result<(String, Vec<Member>), String> {
-    let calls = raft_addresses(nodes).into_iter().map(|address| async {
-        let answer = raft::members(&address, TIMEOUT).await;
+async fn raft_members(nodes: &[RaftAddress], within: Duration) -> Result<(String, Vec<Member>), String> {
+    let calls = raft_addresses(nodes).into_iter().map(|address| async move {
+        let answer = raft::members(&address, within).await;
         (address, answer)
     });
     let mut answers = stream::iter(calls).buffered(MAX_CONCURRENT);

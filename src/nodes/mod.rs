@@ -34,6 +34,7 @@ use event_listener::Event;
 pub use crate::lookup::interface_addresses;
 use crate::{
     config::{Additions, Config},
+    flights::Flights,
     http::{HyperClient, Trust},
     process_limits::largest_budget,
 };
@@ -49,11 +50,12 @@ pub(crate) use failure::Reach;
 pub use failure::{Failure, Reason};
 pub(crate) use identify::locate;
 pub use identify::{CLUSTER_PATH, Cluster};
+pub(crate) use limits::own_timeout;
 pub use limits::{Deadline, Limits, Memory, Permit, Usage};
 pub(crate) use membership::raft_addresses;
 pub use membership::{Discovery, FoundIn, Member, MemberSource, Membership, Peer};
 pub use node::{Access, Breaker, Endpoint, Identity, InProcess, Known, LastError, Node, NodeState, Position};
-pub(crate) use own::{OWN_TIMEOUT, Own};
+pub(crate) use own::Own;
 pub use roles::{Assignment, Role};
 pub use routes::{Route, Routes};
 pub use snapshot::Snapshot;
@@ -68,6 +70,8 @@ pub struct Nodes {
     in_process: Option<Arc<Node>>,
     instance: String,
     questions: identify::Questions,
+    /// Checks whether the local node is up that are under way, by node.
+    checks: Arc<Flights<usize, ()>>,
     listen: OnceLock<SocketAddr>,
     leaders: routes::Leaders,
     /// Notified when the list of peers may be out of date.
@@ -85,6 +89,7 @@ impl Default for Nodes {
             in_process: None,
             instance: uuid::Uuid::new_v4().to_string(),
             questions: Arc::default(),
+            checks: Arc::default(),
             listen: OnceLock::new(),
             leaders: routes::Leaders::default(),
             members_may_have_changed: Event::new(),
@@ -174,14 +179,17 @@ impl Nodes {
         self.limits.set_budget(largest_budget().map_or(budget, |largest| budget.min(largest)));
         let (connect_timeout, limits) = (config.fanout.connect_timeout, Arc::clone(&self.limits));
         // A breaker that opened under the old settings must not keep a node out under the new ones.
-        let is_reached_anew =
-            |before: &Snapshot| before.client.trust != trust || before.client.connect_timeout != connect_timeout;
+        let is_reached_anew = |before: &Snapshot| {
+            before.client.trust != trust
+                || (before.client.connect_timeout, before.timeout()) != (connect_timeout, config.fanout.timeout)
+        };
         if before.is_some_and(is_reached_anew) || config.fanout.breaker_failures == 0 {
             for peer in &peers {
                 peer.state.update(|known| known.breaker.close());
             }
         }
-        let client = Client { http: self.http.clone(), trust, connect_timeout, limits: Arc::clone(&limits) };
+        let (http, own_timeout) = (self.http.clone(), own_timeout(&config));
+        let client = Client { http, trust, connect_timeout, own_timeout, limits: Arc::clone(&limits) };
         *self.newest.lock().unwrap_or_else(PoisonError::into_inner) = Some(client.clone());
         Snapshot {
             generation,

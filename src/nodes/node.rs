@@ -178,6 +178,8 @@ pub struct Known {
     pub(crate) clock: Option<Clock>,
     /// How its clock would go on if nobody had set it. Some windows still have its time.
     pub(crate) clock_before: Option<Clock>,
+    /// Whether anything answered the last [check](super::Snapshot::is_local_up).
+    pub(crate) is_up: Option<bool>,
     /// When it last gave a good answer.
     pub last_success: Option<Timestamp>,
     /// Its last failure.
@@ -362,7 +364,6 @@ impl Breaker {
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// With the jitter, 30 s.
 const LONGEST_PAUSE: Duration = Duration::from_secs(24);
-const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Probes a peer whose breaker is open, after growing pauses, until any HTTP answer closes it.
 ///
@@ -380,7 +381,7 @@ pub(super) async fn probe(peer: Weak<Node>, nodes: Arc<Nodes>) {
             return;
         }
         let Some(client) = nodes.newest_client() else { return };
-        let answered = client.is_reachable(endpoint, PROBE_TIMEOUT).await;
+        let answered = client.is_reachable(endpoint, client.own_timeout).await;
         peer.state.update(|known| if answered { known.breaker.close() } else { known.breaker.probe_failed() });
         if answered {
             log::info!("{}: breaker closed, it answers again", peer.name);

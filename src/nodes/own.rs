@@ -1,12 +1,9 @@
 //! This daemon as a caller in its own name, for the calls that no user asked for.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use super::{Caller, Context, Credentials, Deadline, Snapshot};
+use super::{Caller, Context, Credentials, Deadline, Snapshot, own_timeout};
 use crate::session::{Role, Sessions};
-
-/// How long nodes have to answer what this daemon asks for itself.
-pub(crate) const OWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What this daemon needs to ask nodes and other daemons for itself.
 pub(crate) struct Own {
@@ -26,6 +23,6 @@ impl Own {
     /// For calls to single nodes.
     pub(crate) fn context(&self) -> Context {
         let context = Context::for_single_nodes(&self.snapshot, self.caller(Role::ReadOnly));
-        Context { deadline: Deadline::within(OWN_TIMEOUT), ..context }
+        Context { deadline: Deadline::within(own_timeout(&self.snapshot.config)), ..context }
     }
 }

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 
+use async_std::future::timeout;
+
 use super::{
     Nodes,
     call::Client,
@@ -62,6 +64,20 @@ impl Snapshot {
     /// Where members were looked for, and what was found.
     pub fn member_sources(&self) -> Vec<MemberSource> {
         self.nodes.member_sources(&self.config)
+    }
+
+    /// Whether anything answers at `local.url` within `fanout.timeout`. If that is still open after `patience`, the check goes
+    /// on, and this is the result of the one before. `None` if there is none, or no local node that is asked over HTTP.
+    pub(crate) async fn is_local_up(&self, patience: Duration) -> Option<bool> {
+        let local = self.local.as_ref()?;
+        let (node, endpoint) = (Arc::clone(local), local.endpoint()?.clone());
+        let (client, within) = (self.client.clone(), self.timeout());
+        let check = self.nodes.checks.join(Arc::as_ptr(local).addr(), || async move {
+            let is_up = client.is_reachable(&endpoint, within).await;
+            node.state.update(|known| known.is_up = Some(is_up));
+        });
+        let _ = timeout(patience, check).await;
+        local.state.update(|known| known.is_up)
     }
 
     /// The local node, then the peers.

@@ -1,6 +1,6 @@
 //! What nodes know about the cluster: its Raft groups, their leaders and members.
 
-use std::{collections::BTreeMap, mem, time::Duration};
+use std::{collections::BTreeMap, mem};
 
 use futures_util::{
     FutureExt,
@@ -12,7 +12,7 @@ use super::{MetricsSource, Way};
 use crate::{
     elastickv::RaftPort,
     findings::Group,
-    nodes::{Cluster, Context, raft_addresses},
+    nodes::{Cluster, Context, own_timeout, raft_addresses},
     raft,
 };
 
@@ -27,8 +27,6 @@ pub(crate) async fn raft_groups(context: &Context) -> Vec<Value> {
     Vec::new()
 }
 
-/// Maximum time for the answer of a node's Raft port.
-const TIMEOUT: Duration = Duration::from_secs(2);
 /// Most Raft ports that are asked.
 const MAX_ASKED: usize = 32;
 
@@ -43,7 +41,8 @@ const MAX_ASKED: usize = 32;
 pub(crate) async fn raft_ports(context: &Context, groups: &BTreeMap<u64, Group>) -> Vec<RaftPort> {
     let mut ports = from_metrics(context).await;
     let addresses = raft_addresses(&context.snapshot.config.membership.raft);
-    let asked = addresses.iter().take(MAX_ASKED).map(|address| raft::group(address, TIMEOUT));
+    let asked =
+        addresses.iter().take(MAX_ASKED).map(|address| raft::group(address, own_timeout(&context.snapshot.config)));
     for found in join_all(asked).await.into_iter().flatten() {
         let mut led = groups.iter().filter(|(_, group)| group.leader.as_ref() == Some(&found.leader));
         if let (Some((&group, _)), None) = (led.next(), led.next()) {

@@ -78,6 +78,7 @@ mod seeds;
 mod session_oracle;
 mod session_properties;
 mod sign_in;
+mod slow_nodes;
 mod stub;
 mod support;
 mod tls;

@@ -190,7 +190,7 @@ fn reload(file: &Path) -> Result<Option<(PathBuf, Report)>> {
 
 /// Restarts the daemon if it is the package's service, and returns whether it is.
 fn restart(socket: &Path) -> Result<bool> {
-    let status = task::block_on(control::ask(socket, Command::Status, Duration::from_secs(10))).ok();
+    let status = task::block_on(control::ask_while_alive(socket, Command::Status, Duration::from_secs(10))).ok();
     let pid = status.and_then(|status| status.get("pid")?.as_u64());
     let unit = Program::new("systemctl").args(["show", "--property", "MainPID", "--value", UNIT]).output().ok();
     if pid.is_none() || pid != unit.and_then(|unit| String::from_utf8_lossy(&unit.stdout).trim().parse().ok()) {
