@@ -72,6 +72,24 @@ impl Recorded {
         !has_told_id(node) && self.find(node).is_none() && self.0.iter().any(|known| known.node_id.is_some())
     }
 
+    /// Whether a node that is not in the file has the last stored window of another one, while an id is missing that would tell
+    /// them apart. `has_window` says whether it may have a window with this end. The nodes in `compared` are known to be others.
+    pub(crate) fn may_have_windows(
+        &self,
+        node: &Node,
+        has_window: impl Fn(i64) -> bool,
+        compared: &[Arc<Node>],
+    ) -> bool {
+        if self.find(node).is_some() {
+            return false;
+        }
+        let has_id = node.id().is_some();
+        let is_compared =
+            |number| compared.iter().filter_map(|other| self.find(other)).any(|known| known.number == number);
+        let mut unclear = self.0.iter().filter(|known| !has_id || known.node_id.is_none());
+        unclear.any(|known| known.until_ms.is_some_and(&has_window) && !is_compared(known.number))
+    }
+
     /// The number of a node. A node that is not in the file gets the next free number.
     pub(crate) fn number(&mut self, node: &Node) -> u32 {
         if let Some(known) = self.find(node) {
@@ -89,13 +107,14 @@ impl Recorded {
         numbers
     }
 
-    /// Looks for the id first. If the id of one side is not known, the address must be the same.
+    /// Looks for the id first. If the id of one side is not known, the address must be the same, or be that of
+    /// another entry for the node.
     fn find(&self, node: &Node) -> Option<&RecordedNode> {
         let node_id = node.id();
         let has_id = |known: &&RecordedNode| node_id.is_some() && known.node_id == node_id;
-        let is_there =
-            |known: &&RecordedNode| node.is_at(&known.address) && (node_id.is_none() || known.node_id.is_none());
-        self.0.iter().find(has_id).or_else(|| self.0.iter().rev().find(is_there))
+        let unclear = || self.0.iter().rev().filter(|known| node_id.is_none() || known.node_id.is_none());
+        let found = self.0.iter().find(has_id).or_else(|| unclear().find(|known| node.is_at(&known.address)));
+        found.or_else(|| unclear().find(|known| node.is_also(&known.address)))
     }
 }
 
@@ -136,7 +155,7 @@ impl Roster {
     }
 }
 
-/// Whether `node` has told its id, or that it has none.
+/// Whether `node` has answered the question for its id, also if it told none.
 fn has_told_id(node: &Node) -> bool {
     node.id().is_some() || node.state.get().identity.is_settled()
 }

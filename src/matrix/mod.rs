@@ -12,6 +12,7 @@
 //! There is no I/O and no clock in this module.
 
 mod compact;
+mod compare;
 mod decimal;
 mod decode;
 mod encode;
@@ -25,6 +26,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use compact::CompactMatrix;
+pub(crate) use compare::Common;
 pub use decode::{DecodeError, Decoder, decode};
 pub(crate) use encode::Frame;
 pub use encode::{Extras, encode};

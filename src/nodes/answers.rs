@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     failure::{Failure, Reach, Reason},
     membership::FoundIn,
-    node::{LastError, Node},
+    node::{Known, LastError, Node},
     roles::{Assignment, Role},
     snapshot::Snapshot,
 };
@@ -55,6 +55,10 @@ impl<A> Answers<A> {
         let mut places = vec![None; roles.len()];
         for (entry, ((answer, now), before)) in peers.into_iter().zip(&roles).zip(roles_before).enumerate() {
             let peer = &snapshot.peers[entry];
+            if let Some(original) = snapshot.original(now) {
+                original.add_name_of(peer);
+                peer.state.update(Known::miss_windows);
+            }
             // If the breaker of the original has just opened, its id is forgotten. That doesn't make this entry another
             // node.
             let forgotten = answer.is_none()
@@ -144,6 +148,13 @@ impl<A> NodeAnswer<A> {
         Self { report, answer: None, node: None, failure: None, original: None }
     }
 
+    /// Drops the answer, because it would count a node twice.
+    pub(crate) fn leave_out(&mut self, failure: &Failure) {
+        self.answer = None;
+        self.report.may_be_duplicate = true;
+        self.fail(failure);
+    }
+
     /// Marks the node as not ok, for a reason that was found after its answer was read. The node itself is well.
     pub(crate) fn fail(&mut self, failure: &Failure) {
         self.report.fail(failure);
@@ -180,7 +191,7 @@ pub struct FanoutBlock {
     /// Ids of cluster members that match none of our nodes. Empty while the id of any node is unknown.
     #[serde(default)]
     pub unlisted: Vec<String>,
-    /// Whether all of them responded, and no member is unlisted.
+    /// Whether all of them responded, no member is unlisted, and none may be a duplicate.
     pub complete: bool,
 }
 
@@ -188,7 +199,7 @@ impl FanoutBlock {
     pub(crate) fn new(nodes: Vec<NodeReport>, unlisted: Vec<String>) -> Self {
         let expected = nodes.iter().filter(|node| node.counts).count();
         let responded = nodes.iter().filter(|node| node.counts && node.ok).count();
-        let complete = responded == expected && unlisted.is_empty();
+        let complete = responded == expected && unlisted.is_empty() && !nodes.iter().any(|node| node.may_be_duplicate);
         Self { nodes, responded, expected, unlisted, complete }
     }
 
@@ -221,6 +232,9 @@ pub struct NodeReport {
     pub ok: bool,
     /// What it is.
     pub role: Role,
+    /// It may be a node that is counted already, and no id tells.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_be_duplicate: bool,
     /// Why it is not ok, as a sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,

@@ -1,6 +1,9 @@
 //! One question to all nodes, at once and within one deadline.
 
-use std::{sync::Arc, time::SystemTime};
+use std::{
+    sync::Arc,
+    time::{Instant, SystemTime},
+};
 
 use async_std::task::{self, JoinHandle};
 use async_trait::async_trait;
@@ -17,6 +20,7 @@ use super::{
     node::{Access, Known, Node, probe},
     roles::Role,
     snapshot::Snapshot,
+    twins::{self, Doubt, Likeness},
 };
 use crate::config::AuthMode;
 
@@ -47,6 +51,11 @@ pub trait Question: Send + Sync + 'static {
     /// The answer in an error of a node, if this error does not mean that the node has a problem.
     fn read_error(&self, _failure: &Failure) -> Option<Self::Answer> {
         None
+    }
+
+    /// Whether two answers may be of one node. If they don't tell, and an id is missing, the result is not `complete`.
+    fn likeness(&self, _one: &Self::Answer, _other: &Self::Answer) -> Likeness {
+        Likeness::Unknown
     }
 }
 
@@ -97,9 +106,10 @@ impl Context {
     /// Like [`Context::ask`], but nodes get the question on behalf of `caller`. Only their ids are still asked for on
     /// behalf of the context's own caller.
     pub async fn ask_for<Q: Question>(&self, caller: &Arc<Caller>, question: Q) -> Answers<Q::Answer> {
+        let began = Instant::now();
         let unidentified = identify::ask_for_ids(self).await;
         let context = Self { caller: Arc::clone(caller), ..self.clone() };
-        let answers = context.call_everyone(Arc::new(question), unidentified).await;
+        let answers = context.call_everyone(Arc::new(question), self, (unidentified, began)).await;
         if answers.refused.is_none() {
             for answer in &answers.nodes {
                 if let (Some(node), Some(failure)) = (&answer.node, &answer.failure)
@@ -115,6 +125,11 @@ impl Context {
     /// Asks nodes for their ids and for the members of the cluster, if that is not known.
     pub(crate) async fn ask_for_ids(&self) {
         identify::ask_for_ids(self).await;
+    }
+
+    /// Asks these nodes for their ids, however new the known ones are.
+    pub(crate) async fn confirm_ids(&self, nodes: &[Arc<Node>]) {
+        identify::ask_again(self, nodes, Instant::now()).await;
     }
 
     /// Whether a node refused a session that this daemon only passed on.
@@ -160,11 +175,12 @@ impl Context {
     }
 
     /// Calls all nodes at once. If the local node refuses the caller, calls to peers are cancelled: no answer may
-    /// be shown then.
+    /// be shown then. Ids are asked for with `for_ids`, which `began` to do so before.
     async fn call_everyone<Q: Question>(
         &self,
         question: Arc<Q>,
-        unidentified: Vec<identify::Unidentified>,
+        for_ids: &Self,
+        (unidentified, began): (Vec<identify::Unidentified>, Instant),
     ) -> Answers<Q::Answer> {
         let snapshot = &*self.snapshot;
         let spawn =
@@ -187,7 +203,17 @@ impl Context {
         }
         let peers = join_all(peers.into_iter().map(OptionFuture::from)).await;
         identify::wait_for_returned(unidentified, self.deadline).await;
-        Answers::of(snapshot, local, &roles, peers)
+        let doubts = twins::doubts(&*question, local.iter().chain(peers.iter().flatten()), began);
+        let alike = doubts.iter().filter(|doubt| doubt.likeness != Likeness::Unknown);
+        let alike: Vec<_> = alike.flat_map(|Doubt { first, second, .. }| [first, second]).cloned().collect();
+        identify::ask_again(for_ids, &alike, began).await;
+        let mut answers = Answers::of(snapshot, local, &roles, peers);
+        if !doubts.is_empty() {
+            for doubt in twins::doubts(&*question, answers.nodes.iter(), began) {
+                doubt.note_in(&mut answers.nodes);
+            }
+        }
+        answers
     }
 
     /// Asks one of all nodes, unless its breaker is open, and remembers how it went.

@@ -23,7 +23,7 @@ words! {
         TooLarge = "too_large",
         /// Its answer is cut short or invalid.
         Decode = "decode",
-        /// Its answer is a merged one.
+        /// Its answer would count a node twice: it is a merged one, or it may be that of another entry.
         Aggregate = "aggregate",
         /// Its breaker is open.
         BreakerOpen = "breaker_open",

@@ -1,5 +1,9 @@
 //! Finds out which node answers at each address, by asking for its `node_id`. The same answer lists the members of the
 //! cluster.
+//!
+//! No answer is final: a proxy that is starting answers 404, and another node may get the address. So each node is asked again
+//! after [`MAX_AGE`], and sooner if there is a reason for doubt: it did not tell its id, it has failed, its windows are not those
+//! of before, the configuration was reloaded, or its answer is that of another entry (see `twins`).
 
 use std::{
     collections::BTreeSet,
@@ -20,7 +24,7 @@ use super::{
     caller::{Caller, Redactor},
     failure::{Failure, Reason},
     limits::Deadline,
-    node::{Identity, Node},
+    node::{Identity, Known, Node},
     snapshot::Snapshot,
 };
 use crate::flights::{Flight, Flights};
@@ -52,8 +56,15 @@ impl Question for Cluster {
     }
 }
 
-/// How long a node's list of members is used. Then the node is asked again.
-pub(super) const MEMBERS_MAX_AGE: Duration = Duration::from_secs(30);
+/// How long a node's id and its list of members are used. Then the node is asked again.
+pub(super) const MAX_AGE: Duration = Duration::from_secs(30);
+
+/// The same for two entries that are one node by their ids alone. One of them gets no other calls, so nothing else would show
+/// that it leads to another node now.
+const MAX_AGE_OF_DUPLICATE: Duration = Duration::from_secs(5);
+
+/// A node that did not tell its id is asked again after half the time that this has lasted, but not sooner than this.
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
 
 /// Most members that are read of one answer. Real clusters have less than a hundred.
 const MAX_MEMBERS: usize = 1000;
@@ -67,34 +78,33 @@ pub(super) type Questions = Arc<Flights<(usize, Arc<Caller>), ()>>;
 /// A node that failed before or was never asked, and the answer to the question for its id, which has not come yet.
 pub(super) type Unidentified = (Arc<Node>, Flight<()>);
 
-/// Asks each node for its id, unless that is settled or its breaker is open. Does not wait for nodes that were too slow
+/// Asks each node for its id if that is due, unless its breaker is open. Does not wait for nodes that were too slow or failed
 /// before. Waits for the others, but only for a part of the deadline. Later answers are noted when they come.
 pub(super) async fn ask_for_ids(context: &Context) -> Vec<Unidentified> {
-    let mut unidentified = ask_unknown(context).await;
+    let mut unidentified = ask_due(context).await;
     if context.snapshot.forget_contradicting_ids() {
-        unidentified.extend(ask_unknown(context).await);
+        unidentified.extend(ask_due(context).await);
     }
     unidentified
 }
 
-async fn ask_unknown(context: &Context) -> Vec<Unidentified> {
+async fn ask_due(context: &Context) -> Vec<Unidentified> {
     let (snapshot, began) = (&context.snapshot, Instant::now());
-    let context = Context { permit: snapshot.limits.unlimited(), ..context.clone() };
-    // Most of the deadline must be left for the actual requests.
-    let patience = snapshot.config.fanout.connect_timeout.min(snapshot.timeout() / 4);
+    let (called, duplicates) = (snapshot.each_once(), snapshot.same_by_id_alone());
     let waits = snapshot.all().filter_map(|node| {
-        let known = node.state.get();
-        let has_old_members =
-            known.identity.node_id().is_some() && known.members_at.is_none_or(|at| at.elapsed() > MEMBERS_MAX_AGE);
-        if (known.identity.is_settled() && !has_old_members) || known.breaker.is_open() {
-            return None;
-        }
-        node.state.update(|known| known.members_at = Some(began));
-        let key = (Arc::as_ptr(node).addr(), Arc::clone(&context.caller));
-        let mut answer = snapshot.nodes.questions.join(key, || identify(context.clone(), Arc::clone(node), began));
+        let is_among = |nodes: &[Arc<Node>]| nodes.iter().any(|other| Arc::ptr_eq(other, node));
+        let (identity, is_ok, is_awaited) = node.state.update(|known| {
+            // It may come back as another node.
+            let has_failed = known.failing.is_some() && is_among(&called);
+            let max_age = if is_among(&duplicates) { MAX_AGE_OF_DUPLICATE } else { MAX_AGE };
+            let is_prompt = known.identity.is_settled() && known.without_id_since.is_none() && !has_failed;
+            ((has_failed || known.is_due(max_age)) && !known.breaker.is_open())
+                .then(|| (known.identity.clone(), known.is_ok(), is_prompt))
+        })?;
+        let mut answer = ask(context, node, began);
         Some(async move {
-            if known.identity != Identity::Unanswered {
-                if timeout(patience, &mut answer).await.is_ok() {
+            if is_awaited || identity == Identity::Unasked {
+                if timeout(patience(snapshot), &mut answer).await.is_ok() {
                     return None;
                 }
                 node.state.update(|known| {
@@ -103,10 +113,49 @@ async fn ask_unknown(context: &Context) -> Vec<Unidentified> {
                     }
                 });
             }
-            (!known.is_ok()).then(|| (Arc::clone(node), answer))
+            (!is_ok).then(|| (Arc::clone(node), answer))
         })
     });
     join_all(waits).await.into_iter().flatten().collect()
+}
+
+/// How long a request waits for ids. Most of the deadline must be left for the actual calls.
+fn patience(snapshot: &Snapshot) -> Duration {
+    snapshot.config.fanout.connect_timeout.min(snapshot.timeout() / 4)
+}
+
+/// Asks these nodes for their ids, unless that was done `since`, and waits for the answers.
+pub(super) async fn ask_again(context: &Context, nodes: &[Arc<Node>], since: Instant) {
+    let again = nodes.iter().map(async |node| {
+        let answer = async {
+            if let Some(under_way) = context.snapshot.nodes.questions.under_way(&key(context, node)) {
+                under_way.await;
+            }
+            if node.state.update(|known| known.asked_at < Some(since)) {
+                ask(context, node, Instant::now()).await;
+            }
+        };
+        // A node that never tells its id must not delay each request until the deadline.
+        let is_prompt = node.state.update(|known| known.without_id_since.is_none());
+        let remaining = context.deadline.remaining();
+        let _ = timeout(if is_prompt { remaining } else { remaining.min(patience(&context.snapshot)) }, answer).await;
+    });
+    join_all(again).await;
+}
+
+/// Asks a node for its id, unless this is under way. `began` is when the request began to ask.
+fn ask(context: &Context, node: &Arc<Node>, began: Instant) -> Flight<()> {
+    context.snapshot.nodes.questions.join(key(context, node), || {
+        node.state.update(|known| known.asked_at = Some(began));
+        // The answer is of use to later requests, also if this one has little time left.
+        let context = Context { permit: context.snapshot.limits.unlimited(), ..context.clone() };
+        let deadline = Deadline::within(context.deadline.remaining().max(context.snapshot.timeout()));
+        identify(Context { deadline, ..context }, Arc::clone(node), began)
+    })
+}
+
+fn key(context: &Context, node: &Arc<Node>) -> (usize, Arc<Caller>) {
+    (Arc::as_ptr(node).addr(), Arc::clone(&context.caller))
 }
 
 /// Waits for the ids of nodes that were not ok before and have answered now: two entries may have turned out to be the
@@ -120,22 +169,65 @@ pub(super) async fn wait_for_returned(unidentified: Vec<Unidentified>, deadline:
 /// Asks a node for its id and looks up its addresses, which decide if there is no id.
 async fn identify(context: Context, node: Arc<Node>, began: Instant) {
     let within = context.snapshot.config.fanout.connect_timeout;
+    let was_ourselves = node.state.update(|known| known.identity == Identity::Ourselves);
     let ((), cluster) = join(node.look_up(within), context.ask_one(&node, &Cluster)).await;
     let redactor = context.caller.credentials.redactor();
     let identity = identity_of(&cluster, &redactor);
     node.state.update(|known| {
-        // Meanwhile an answer may have shown that the node is this process.
-        if !known.identity.is_settled() || (known.identity.node_id().is_some() && identity.node_id().is_some()) {
-            known.identity = identity;
-            known.identified = Some(began);
-        }
         match &cluster {
-            Ok(cluster) => known.members = members_of(cluster, &redactor),
+            Ok(cluster) => (known.members, known.members_at) = (members_of(cluster, &redactor), Some(began)),
             // The next caller may have a valid session.
-            Err(failure) if failure.refusal().is_some() => known.members_at = None,
+            Err(failure) if failure.refusal().is_some() && !failure.ourselves => return known.ask_again(),
             Err(_) => {}
         }
+        // Meanwhile, another answer may have shown that the node is this process.
+        if was_ourselves || known.identity != Identity::Ourselves {
+            known.learn(identity, began);
+        }
     });
+}
+
+impl Known {
+    /// Has the next request ask the node for its id.
+    pub(super) fn ask_again(&mut self) {
+        self.asked_at = None;
+    }
+
+    /// Notes the ends of the node's windows, up to its newest one. If the window that was the newest before is missing, the node
+    /// was restarted, or another one answers at its address.
+    pub(crate) fn note_windows(&mut self, ends: &[i64]) {
+        let Some(&newest) = ends.last() else { return };
+        if self.newest_window.replace(newest).is_some_and(|before| !ends.iter().rev().any(|&end| end == before)) {
+            self.ask_again();
+        }
+    }
+
+    /// Notes that the entry was not called. When it is, its windows can't show that it still leads to the same node.
+    pub(super) fn miss_windows(&mut self) {
+        self.newest_window = Some(i64::MIN);
+    }
+
+    fn is_due(&self, max_age: Duration) -> bool {
+        let Some(asked_at) = self.asked_at.filter(|_| self.identity.is_settled()) else { return true };
+        let pause = |since| (asked_at.saturating_duration_since(since) / 2).clamp(FIRST_PAUSE, max_age);
+        asked_at.elapsed() > self.without_id_since.map_or(max_age, pause)
+    }
+
+    /// Notes the outcome of a question for the id. An id outlasts a passing fault.
+    fn learn(&mut self, told: Identity, began: Instant) {
+        let has_told = matches!(told, Identity::Known(_) | Identity::Ourselves);
+        self.without_id_since = if has_told { None } else { self.without_id_since.or(Some(began)) };
+        let is_lasting = self.without_id_since.is_some_and(|since| began.saturating_duration_since(since) > MAX_AGE);
+        let replaces = match told {
+            Identity::Known(_) | Identity::Ourselves => true,
+            Identity::Anonymous => self.identity.node_id().is_none() || is_lasting,
+            Identity::Unasked | Identity::Unanswered => !self.identity.is_settled(),
+        };
+        if replaces {
+            self.has_equal &= self.identity == told;
+            (self.identity, self.identified) = (told, Some(began));
+        }
+    }
 }
 
 /// The members of all Raft groups.
@@ -155,7 +247,7 @@ fn identity_of(answer: &Result<Value, Failure>, redactor: &Redactor) -> Identity
             None => Identity::Anonymous,
         },
         Err(failure) if failure.ourselves => Identity::Ourselves,
-        // Something answers there, but it has no id. Asking again would not change that.
+        // Something answers there, but not with an id.
         Err(Failure { reason: Reason::Decode | Reason::TooLarge, .. } | Failure { status: Some(404), .. }) => {
             Identity::Anonymous
         }
@@ -174,4 +266,52 @@ pub(crate) async fn locate(snapshot: &Snapshot, wanted: impl Fn(&Url) -> bool) {
     let nodes = local.chain(snapshot.peers.iter().filter(|peer| peer.url().is_some_and(&wanted)));
     let unknown = nodes.filter(|node| node.state.get().addresses.is_empty());
     join_all(unknown.map(|node| node.look_up(snapshot.config.fanout.connect_timeout))).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn n1() -> Identity {
+        Identity::Known("n1".into())
+    }
+
+    #[test]
+    fn an_id_outlasts_a_passing_fault_but_not_a_lasting_one() {
+        let (mut known, start) = (Known::default(), Instant::now());
+        let mut after = |seconds, told| {
+            known.learn(told, start + Duration::from_secs(seconds));
+            known.identity.clone()
+        };
+        assert_eq!([after(0, Identity::Anonymous), after(1, n1())], [Identity::Anonymous, n1()]);
+        assert_eq!([after(100, Identity::Anonymous), after(110, Identity::Unanswered)], [n1(), n1()]);
+        assert_eq!([after(120, n1()), after(140, Identity::Anonymous)], [n1(), n1()]);
+        assert_eq!(after(171, Identity::Anonymous), Identity::Anonymous);
+    }
+
+    #[test]
+    fn every_verdict_gets_old() {
+        for identity in [Identity::Anonymous, Identity::Ourselves, n1()] {
+            let asked = |ago| Known {
+                identity: identity.clone(),
+                asked_at: Instant::now().checked_sub(ago),
+                ..Known::default()
+            };
+            assert_eq!(
+                [Duration::ZERO, 2 * MAX_AGE].map(|ago| asked(ago).is_due(MAX_AGE)),
+                [false, true],
+                "{identity:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn windows_that_do_not_go_on_raise_doubt_about_the_id() {
+        let mut known = Known { identity: n1(), asked_at: Some(Instant::now()), ..Known::default() };
+        let is_due = [&[10, 20][..], &[], &[20, 30], &[27, 37]].map(|ends| {
+            known.note_windows(ends);
+            known.is_due(MAX_AGE)
+        });
+        assert_eq!(is_due, [false, false, false, true]);
+    }
 }

@@ -3,10 +3,11 @@
 //! [`Nodes`] lives as long as the process. A request takes a [`Snapshot`] from it and asks through a [`Context`]. A
 //! [`Question`] says what to ask and how to read an answer; nothing here depends on what the question is. The steps:
 //!
-//! 1. `identify` asks each new node for its id, so that no node counts twice.
+//! 1. `identify` asks each node for its id, and again from time to time, so that no node counts twice.
 //! 2. `ask` calls all nodes at once. `call` makes one call. `limits` bounds what all calls use together, and ends them in
 //!    time.
-//! 3. `answers` lists each node once, with its answer or the reason why there is none.
+//! 3. `twins` compares the answers, in case an id is missing or out of date.
+//! 4. `answers` lists each node once, with its answer or the reason why there is none.
 
 mod answers;
 mod ask;
@@ -23,6 +24,7 @@ mod own;
 pub(crate) mod roles;
 mod routes;
 mod snapshot;
+mod twins;
 
 use std::{
     net::SocketAddr,
@@ -59,6 +61,7 @@ pub(crate) use own::Own;
 pub use roles::{Assignment, Role};
 pub use routes::{Route, Routes};
 pub use snapshot::Snapshot;
+pub use twins::Likeness;
 
 /// What outlives any one configuration.
 pub struct Nodes {
@@ -175,6 +178,10 @@ impl Nodes {
         let local = config.local.node().cloned().map(|url| Node::local(url, &additions.local_name));
         let local = Node::kept(local, before.iter().flat_map(|before| &before.local)).pop();
         let local = self.in_process.clone().or(local);
+        if before.is_some_and(|before| before.generation != generation) {
+            // Whoever reloads expects what a restart would show.
+            local.iter().chain(&peers).for_each(|node| node.state.update(Known::ask_again));
+        }
         let budget = config.fanout.memory_budget;
         self.limits.set_budget(largest_budget().map_or(budget, |largest| budget.min(largest)));
         let (connect_timeout, limits) = (config.fanout.connect_timeout, Arc::clone(&self.limits));

@@ -94,6 +94,23 @@ impl Node {
         self.name == address || address.parse().is_ok_and(|address| self.state.get().addresses.contains(&address))
     }
 
+    /// Whether an entry with this name seems to lead to the same node.
+    pub(crate) fn is_also(&self, name: &str) -> bool {
+        self.state.update(|known| known.other_names.iter().any(|other| other == name))
+    }
+
+    /// Notes that these entries lead to other nodes.
+    pub(crate) fn forget_names(&self, others: &[&str]) {
+        self.state.update(|known| known.other_names.retain(|name| !others.contains(&&**name)));
+    }
+
+    /// Notes that `other` seems to lead to the same node.
+    pub(super) fn add_name_of(&self, other: &Self) {
+        if !self.is_also(&other.name) {
+            self.state.update(|known| known.other_names.push(other.name.clone()));
+        }
+    }
+
     /// Where it is asked, unless it is in this process.
     pub fn endpoint(&self) -> Option<&Endpoint> {
         match &self.access {
@@ -166,10 +183,20 @@ pub struct Known {
     pub identity: Identity,
     /// Ids of the members of its Raft groups.
     pub(crate) members: BTreeSet<String>,
-    /// When it was asked for them the last time.
+    /// When it was asked for these.
     pub(crate) members_at: Option<Instant>,
     /// When the request began that asked for its id. Ids from the same request belong together.
     pub(crate) identified: Option<Instant>,
+    /// When it was last asked for its id, with whatever outcome. `None`: the next request asks.
+    pub(crate) asked_at: Option<Instant>,
+    /// Since when it has not told its id, although it was asked.
+    pub(crate) without_id_since: Option<Instant>,
+    /// Another entry gave the same answer, but their ids were different at that moment.
+    pub(crate) has_equal: bool,
+    /// The other entries that seem to lead to this node. The history may know it by one of these names.
+    pub(crate) other_names: Vec<String>,
+    /// The end of its newest window as last seen, by its own clock. Unix milliseconds.
+    pub(crate) newest_window: Option<i64>,
     /// What its host name resolved to.
     pub addresses: Vec<SocketAddr>,
     /// The gap between its columns as last seen, milliseconds.
@@ -196,7 +223,7 @@ pub enum Identity {
     Unasked,
     /// It did not answer in time. Each request asks again without waiting.
     Unanswered,
-    /// It answers without an id.
+    /// It answers without an id, at least for now.
     Anonymous,
     /// Its `node_id`.
     Known(String),
@@ -213,7 +240,7 @@ impl Identity {
         }
     }
 
-    /// Whether it need not be asked again, until its breaker opens or a reload replaces it.
+    /// Whether it has answered, so that not every request needs to ask it.
     pub fn is_settled(&self) -> bool {
         !matches!(self, Self::Unasked | Self::Unanswered)
     }

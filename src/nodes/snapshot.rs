@@ -8,7 +8,7 @@ use super::{
     Nodes,
     call::Client,
     caller::Credentials,
-    identify::MEMBERS_MAX_AGE,
+    identify::MAX_AGE,
     limits::Limits,
     membership::{FoundIn, MemberSource},
     node::{Identity, Known, Node},
@@ -116,7 +116,7 @@ impl Snapshot {
         // What a node said before it failed may be out of date, and so may what it said long before another one.
         let known: Vec<_> = nodes.iter().map(|node| node.state.get()).filter(|known| known.failing.is_none()).collect();
         let newest = known.iter().filter_map(|known| known.members_at).max();
-        let is_recent = |known: &Known| known.members_at.map(|at| at + 4 * MEMBERS_MAX_AGE) >= newest;
+        let is_recent = |known: &Known| known.members_at.map(|at| at + 4 * MAX_AGE) >= newest;
         let members: BTreeSet<_> = known.into_iter().filter(is_recent).flat_map(|known| known.members).collect();
         members.difference(&ids).cloned().collect()
     }
@@ -188,6 +188,29 @@ impl Snapshot {
         self.roles_by(|identity| identity.node_id().map(str::to_owned))
     }
 
+    /// The entries that are one node with another entry, although the addresses don't show it.
+    pub(super) fn same_by_id_alone(&self) -> Vec<Arc<Node>> {
+        let roles = self.roles();
+        if roles.iter().all(|assigned| assigned.role == Role::Peer) {
+            return Vec::new();
+        }
+        let by_address = self.roles_by(|_| None);
+        let entries = self.peers.iter().zip(roles).zip(by_address).filter(|((peer, by_id), by_address)| {
+            let is_ourselves = peer.state.update(|known| known.identity == Identity::Ourselves);
+            by_id.role != Role::Peer && (by_address.role == Role::Peer || is_ourselves)
+        });
+        entries.flat_map(|((peer, by_id), _)| [Some(peer), self.original(&by_id)]).flatten().cloned().collect()
+    }
+
+    /// The node that is asked instead of an entry with this role.
+    pub(super) fn original(&self, assigned: &Assignment) -> Option<&Arc<Node>> {
+        match assigned.role {
+            Role::Own => self.local.as_ref(),
+            Role::Duplicate => self.peers.get(assigned.original?),
+            Role::Peer => None,
+        }
+    }
+
     /// Forgets ids from different times that contradict the addresses. A node that came back with another id may still
     /// be known by the old one under its second name. True if there were such ids.
     pub(super) fn forget_contradicting_ids(&self) -> bool {
@@ -197,9 +220,8 @@ impl Snapshot {
             if by_id.role != Role::Peer || by_address.role == Role::Peer {
                 continue;
             }
-            let other = by_address.original.map(|original| &self.peers[original]).or(self.local.as_ref());
             let identified = |node: &Node| node.state.get().identified;
-            if let Some(other) = other.filter(|other| identified(other) != identified(peer)) {
+            if let Some(other) = self.original(&by_address).filter(|other| identified(other) != identified(peer)) {
                 forgotten = true;
                 for node in [other, peer] {
                     node.state.update(|known| known.identity = Identity::Unasked);

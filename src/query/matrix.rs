@@ -16,7 +16,9 @@ use crate::{
     questions::{
         NoMatrix,
         matrix::{add_all_findings, options},
-        node_matrix::{EachMatrix, NodeMatrix, correct_times, expected_step_ms, start_of_new, take_inputs},
+        node_matrix::{
+            EachMatrix, NodeMatrix, correct_times, expected_step_ms, leave_out_recorded, start_of_new, take_inputs,
+        },
     },
 };
 
@@ -91,13 +93,14 @@ pub(super) async fn recorded_answer(
     let is_past = query.rows > MAX_ROWS
         && query.to_unix_ms.is_some_and(|to| first.is_some_and(|first| first < to) && to <= forgotten(context));
     let mut answers = match nodes_to_ask(context, &recorded, query.to_unix_ms, asked).filter(|_| !is_past) {
-        Some(context) => context.ask(EachMatrix::new(&query, step, &context.snapshot).after(recorded)).await,
+        Some(context) => context.ask(EachMatrix::new(&query, step, &context.snapshot).after(recorded.clone())).await,
         None => Answers::nobody(),
     };
     if answers.refused.is_some() {
         return Err(NoRecorded::NoMatrix(answers.into()));
     }
     correct_times(context, &mut answers);
+    leave_out_recorded(&mut answers, &recorded, |_| None);
     let older = older_windows(context, history, query).await.map_err(NoRecorded::History)?;
     let now_ms = context.snapshot.clock().now_ms();
     let wanted =
@@ -285,8 +288,7 @@ impl<'a> NewWindows<'a> {
 
     /// The end of the last window of each node that must not be added.
     fn recorded(&self, recorded: &Recorded) -> Vec<Option<i64>> {
-        let until = |node: &Arc<Node>| if recorded.may_have(node) { Some(i64::MAX) } else { recorded.until(node) };
-        self.answers.answered().iter().map(until).collect()
+        self.answers.answered().iter().map(|node| recorded.until(node)).collect()
     }
 }
 

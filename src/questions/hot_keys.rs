@@ -19,7 +19,7 @@ pub use merge::{HotKeys, UserKey};
 use super::{ClusterMatrix, HotKeysQuery, MatrixQuery, RowName, cluster_matrix, node_matrix::refuse_merged};
 use crate::{
     matrix::{RowMeta, Series, base64_key},
-    nodes::{Caller, Context, Failure, FanoutBlock, Memory, Node, Question, Reason, Reply},
+    nodes::{Caller, Context, Failure, FanoutBlock, Likeness, Memory, Node, Question, Reason, Reply},
 };
 
 /// The path of the hot keys, on this daemon and on all nodes.
@@ -198,6 +198,15 @@ impl Question for EachNode {
 
     fn read_error(&self, failure: &Failure) -> Option<Self::Answer> {
         is_about_the_question(failure).then(|| Err(failure.clone()))
+    }
+
+    fn likeness(&self, one: &Self::Answer, other: &Self::Answer) -> Likeness {
+        match (one, other) {
+            (Ok(one), Ok(other)) if one.snapshot_at == other.snapshot_at && one.keys == other.keys => {
+                if one.keys.is_empty() { Likeness::Alike } else { Likeness::Equal }
+            }
+            _ => Likeness::Different,
+        }
     }
 }
 

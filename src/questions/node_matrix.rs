@@ -13,11 +13,11 @@ use crate::{
     config::Step,
     elastickv::{RAW_KEYS, REDIS},
     history::Recorded,
-    matrix::{CompactMatrix, Decoder, Matrix, Row, Series},
+    matrix::{Common, CompactMatrix, Decoder, Matrix, Row, Series},
     merge::{self, MergeInput},
     nodes::{
-        Answers, Clock, Context, Failure, GUARD_HEADER, Memory, Node, Question, Reason, Reply, Route, Routes, Sink,
-        Snapshot, TOLERANCE_MS,
+        Answers, Clock, Context, Failure, GUARD_HEADER, Likeness, Memory, Node, Question, Reason, Reply, Route, Routes,
+        Sink, Snapshot, TOLERANCE_MS,
     },
 };
 
@@ -59,7 +59,8 @@ impl NodeMatrix {
         self.matrix().column_unix_ms.get(last).copied()
     }
 
-    fn own_ends(&self) -> &[i64] {
+    /// The ends of its windows by the node's own clock.
+    pub(crate) fn own_ends(&self) -> &[i64] {
         self.own_ends.as_deref().unwrap_or(&self.matrix().column_unix_ms)
     }
 }
@@ -202,6 +203,14 @@ impl Question for EachMatrix {
         let has_newest = self.query.to_unix_ms.is_none();
         Ok(NodeMatrix { compact, own_ends: None, has_newest, asked, _memory: memory })
     }
+
+    fn likeness(&self, one: &NodeMatrix, other: &NodeMatrix) -> Likeness {
+        match one.compact.common_with(&other.compact) {
+            Common::Nothing => Likeness::Different,
+            Common::EmptyWindows => Likeness::Alike,
+            Common::Counts => Likeness::Equal,
+        }
+    }
 }
 
 /// Finds out whether `node` answers with a valid matrix now.
@@ -333,8 +342,17 @@ pub(crate) fn correct_times(context: &Context, answers: &mut Answers<NodeMatrix>
     // As it was known when the node was asked.
     for (input, node) in &mut answered {
         input.has_newest |= node.has_wrong_times(cluster);
+        if input.has_newest {
+            node.state.update(|known| known.note_windows(input.own_ends()));
+        }
     }
+    // These were compared, and none was left out.
+    let compared = answered.iter().filter(|(input, _)| !input.own_ends().is_empty()).map(|(_, node)| &*node.name);
+    let compared: Vec<_> = compared.collect();
     for (input, node) in &answered {
+        if !input.own_ends().is_empty() {
+            node.forget_names(&compared);
+        }
         if let Some(clock) = clock_of(input.matrix(), input.asked.1) {
             node.state.update(|known| known.set_clock(clock));
         }
@@ -343,6 +361,30 @@ pub(crate) fn correct_times(context: &Context, answers: &mut Answers<NodeMatrix>
     for (input, node) in answered {
         if let Some(ends) = in_cluster(&input.matrix().column_unix_ms, node, cluster, input.has_newest) {
             input.own_ends = Some(mem::replace(&mut input.compact.matrix.column_unix_ms, ends));
+        }
+    }
+}
+
+/// Leaves out each node whose windows may be in the history under another name. `all_ends` gives the ends of all windows of a
+/// node, if they are known apart from its answer.
+pub(crate) fn leave_out_recorded(
+    answers: &mut Answers<NodeMatrix>,
+    recorded: &Recorded,
+    all_ends: impl Fn(&Node) -> Option<Vec<i64>>,
+) {
+    let compared = answers.answered();
+    for answer in &mut answers.nodes {
+        let Some((input, node)) = answer.answer.as_ref().zip(answer.node.as_ref()) else { continue };
+        let all_ends = all_ends(node);
+        let is_there = |end: i64| {
+            let own = input.own_ends();
+            let may_follow = || !input.has_newest && own.last().is_some_and(|&last| last < end);
+            own.contains(&end) || all_ends.as_ref().map_or_else(may_follow, |all| all.contains(&end))
+        };
+        if recorded.may_have(node) || recorded.may_have_windows(node, is_there, &compared) {
+            let message =
+                "left out, because it may be a node that the history has under another address; no node_id tells";
+            answer.leave_out(&Failure::new(Reason::Aggregate, message));
         }
     }
 }

@@ -593,7 +593,7 @@ async fn record_series(
     while let Some(from_ms) = waiting.iter().copied().min() {
         waiting.retain(|due| *due >= from_ms.saturating_add(WINDOWS_AT_ONCE * step_ms));
         // All nodes are asked: some may have recorded the same writes already.
-        match record(&asking(own).await?, history, series, step_ms, from_ms).await {
+        match record(&asking(own).await?, history, series, (step_ms, from_ms), windows).await {
             Ok(more) => {
                 answered = true;
                 waiting.extend(more);

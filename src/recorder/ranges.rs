@@ -22,7 +22,7 @@ use crate::{
         matrix::{add_all_findings, options},
         node_matrix::{
             ALIGNING_WINDOWS, EachMatrix, NodeMatrix, WindowEnds, Windows, correct_times, expected_step_ms, in_cluster,
-            start_of_new, take_inputs,
+            leave_out_recorded, start_of_new, take_inputs,
         },
     },
 };
@@ -122,6 +122,14 @@ async fn find_new(
         let first = ends.iter().min().map(|&from_ms| due(from_ms));
         return Ok(first.map(|first| (first, Some((number, node, 0)))));
     }
+    if until.is_none() {
+        // With those that answer, it is compared when they are all asked.
+        let mut answering = context.snapshot.each_once();
+        answering.retain(|other| !other.is_failing());
+        if recorded.may_have_windows(&node, |end| ends.contains(&end), &answering) {
+            return Ok(None);
+        }
+    }
     let first_new = first_new(&ends, until);
     let ends = in_cluster(&ends, &node, cluster, true).unwrap_or(ends);
     Ok(ends[first_new..].iter().min().map(|&from_ms| (from_ms, None)))
@@ -145,8 +153,8 @@ pub(super) async fn record(
     context: &Context,
     history: &Arc<History>,
     series: Series,
-    step_ms: i64,
-    from_ms: i64,
+    (step_ms, from_ms): (i64, i64),
+    windows: &KnownWindows,
 ) -> Result<Vec<i64>, NotRecorded> {
     let to_ms = from_ms.saturating_add(WINDOWS_AT_ONCE * step_ms);
     let recorded = history.run(move |store| store.recorded(series.into())).await?;
@@ -164,9 +172,11 @@ pub(super) async fn record(
     // recorded the next time.
     let compared = from_ms.saturating_sub(ALIGNING_WINDOWS * step_ms);
     correct_times(context, &mut answers);
+    drop_replaced(context, &mut answers, &recorded).await;
+    leave_out_recorded(&mut answers, &recorded, |node| windows.get(node, None));
     answers.nodes.retain(|answer| {
         let Some((input, node)) = answer.answer.as_ref().zip(answer.node.as_ref()) else { return true };
-        !recorded.may_have(node) && input.new_windows(recorded.until(node)).iter().all(|&end| end >= compared)
+        input.new_windows(recorded.until(node)).iter().all(|&end| end >= compared)
     });
     let inputs = take_inputs(context, &mut answers);
     // What is stored can be as large as the answers. If there is no memory for it soon, it is recorded all the same:
@@ -192,6 +202,20 @@ pub(super) async fn record(
         history.run(move |store| store.add_facts(&[], &leaders)).await?;
     }
     Ok(more.into_iter().map(|newest| newest.saturating_add(1)).collect())
+}
+
+/// A node that lacks its last recorded window was restarted, or another node has its address. In that case, it was asked for the
+/// wrong time, and its answer is dropped.
+async fn drop_replaced(context: &Context, answers: &mut Answers<NodeMatrix>, recorded: &Recorded) {
+    let lacking = answers.nodes.iter().filter_map(|answer| {
+        let (ends, node) = (answer.answer.as_ref()?.own_ends(), answer.node.as_ref()?);
+        (!ends.is_empty() && !ends.contains(&recorded.until(node)?)).then(|| Arc::clone(node))
+    });
+    let lacking: Vec<_> = lacking.collect();
+    if !lacking.is_empty() {
+        context.with_new_deadline().confirm_ids(&lacking).await;
+        answers.nodes.retain(|answer| answer.node.as_ref().is_none_or(|node| node.id() == answer.report.node_id));
+    }
 }
 
 /// Asks who leads these Raft groups now. Each has its current term.

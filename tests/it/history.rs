@@ -10,6 +10,7 @@ mod faults;
 mod files;
 mod node;
 mod sources;
+mod twins;
 
 use std::{fs, ops::Range, path::Path, thread, time::Duration};
 

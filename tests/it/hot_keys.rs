@@ -55,6 +55,19 @@ fn users(answer: &Answer) -> Vec<(String, u64)> {
 }
 
 #[test]
+fn a_list_counts_once_if_no_id_shows_that_it_is_of_two_nodes() {
+    let same = ok(&list(&[(b"!redis|str|a", 3)]));
+    let (network, daemon) = daemon([same.clone(), ok(&list(&[(b"!redis|str|b", 1)])), same]);
+    network.set_answer(C, keyviz_fanout::questions::CLUSTER_PATH, NodeAnswer::new(404, "no route yet"));
+    let answer = ask(&daemon, "bucket_id=route:2:redis");
+    assert_eq!(users(&answer), [("a".into(), 3), ("b".into(), 1)]);
+    assert_eq!(
+        (&answer.report(C)["may_be_duplicate"], &answer.json()["fanout"]["complete"]),
+        (&json!(true), &json!(false))
+    );
+}
+
+#[test]
 fn nodes_are_asked_for_the_whole_route_and_the_answer_names_the_row() {
     let same = ok(&list(&[(b"!redis|str|a", 3), (b"!redis|ttl|a", 2), (b"\xff\0", 1)]));
     let (network, daemon) = daemon([same.clone(), same.clone(), same]);

@@ -61,6 +61,7 @@ mod notes;
 mod openapi;
 mod oracle;
 mod page;
+mod passing_faults;
 mod peer_answer_oracle;
 mod peer_answer_properties;
 mod prefix;

@@ -77,6 +77,17 @@ fn a_new_question_counts_each_node_once_and_names_the_missing_ones() {
 }
 
 #[test]
+fn answers_that_can_not_be_compared_are_not_complete_while_an_id_is_missing() {
+    let network = Network::of(&[A, B, C]);
+    for node in [A, B, C, D] {
+        network.set_answer(node, TableSizes.path(), NodeAnswer::new(200, r#"{"users":2}"#));
+    }
+    let block = ask(&network).into_block();
+    let unsure: Vec<_> = block.nodes.iter().filter(|node| node.may_be_duplicate).map(|node| &*node.node).collect();
+    assert_eq!((block.responded, block.complete, unsure), (4, false, vec![D]));
+}
+
+#[test]
 fn if_the_local_node_refuses_a_session_no_question_is_answered() {
     let network = Network::of(&[A, B]);
     network.set_answer(A, TableSizes.path(), NodeAnswer::error(403, "forbidden"));
