@@ -37,6 +37,7 @@ impl DecodeError {
 
     /// Adds the name of the row or field that has the problem. Does nothing if the message already begins with an
     /// element of it, such as `rows[3]` for `rows`.
+    #[cold]
     fn within(self, place: impl std::fmt::Display) -> Self {
         let place = place.to_string();
         if self.0.strip_prefix(&place).is_some_and(|rest| rest.starts_with('[')) {

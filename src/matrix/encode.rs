@@ -3,6 +3,7 @@
 
 use std::ops::Range;
 
+use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use serde::Serialize;
 
 use super::{
@@ -141,6 +142,12 @@ impl Table {
     }
 }
 
+/// Most rows have at most so many notes: none for cells without a count, and one for each term.
+const FEW_NOTES: usize = 8;
+
+/// A group or a term below this fits into eight bytes, with its comma.
+const SHORT_ID: u64 = 10_000_000;
+
 /// A JSON text. Each method appends to it. The caller is responsible for valid JSON.
 pub(crate) struct Json(pub(crate) Vec<u8>);
 
@@ -159,6 +166,7 @@ impl Json {
     }
 
     /// The name of a field that is not the first one.
+    #[inline]
     fn field(&mut self, name: &str) {
         self.raw(",\"");
         self.raw(name);
@@ -170,14 +178,58 @@ impl Json {
         if index > 0 {
             self.raw(",");
         }
-        self.value(meta);
-        self.0.pop();
+        self.meta(meta);
         if let Some(name) = name {
             self.field("name");
             self.value(&name);
         }
         self.field("values");
         self.u64_array(values);
+    }
+
+    /// What `serde_json` writes for `meta`, without the last brace. It would look for escapes in each name and each key.
+    fn meta(&mut self, meta: &RowMeta) {
+        let RowMeta {
+            bucket_id,
+            label,
+            start,
+            end,
+            aggregate,
+            route_ids,
+            route_ids_truncated,
+            route_count,
+            split_unix_ms,
+            bookkeeping,
+        } = meta;
+        self.raw("{\"bucket_id\":");
+        self.value(bucket_id);
+        self.optional("label", label.as_ref());
+        self.key(",\"start\":", start.as_deref());
+        self.key(",\"end\":", end.as_deref());
+        self.optional("aggregate", Some(aggregate));
+        self.optional("route_ids", route_ids.as_ref());
+        self.optional("route_ids_truncated", route_ids_truncated.as_ref());
+        self.optional("route_count", Some(route_count));
+        self.optional("split_unix_ms", split_unix_ms.as_ref());
+        self.optional("bookkeeping", bookkeeping.then_some(&true));
+    }
+
+    #[inline]
+    fn optional(&mut self, name: &str, value: Option<&impl Serialize>) {
+        if let Some(value) = value {
+            self.field(name);
+            self.value(value);
+        }
+    }
+
+    /// A key in base64, after the text of its `field`.
+    fn key(&mut self, field: &str, key: Option<&[u8]>) {
+        self.raw(field);
+        let Some(key) = key else { return self.raw("null") };
+        let start = self.0.len() + 1;
+        // The first and the last byte stay quotes.
+        self.0.resize(start + key.len().div_ceil(3) * 4 + 1, b'"');
+        let _ = BASE64.encode_slice(key, &mut self.0[start..]);
     }
 
     fn u64_array(&mut self, numbers: &[u64]) {
@@ -258,8 +310,35 @@ impl Json {
                 self.repeat(row.marks.len(), id(row.notes[*first as usize]));
                 self.close_array();
             }
+            _ if row.notes.len() <= FEW_NOTES && row.notes.iter().all(|note| id(*note) < SHORT_ID) => {
+                self.few_notes(row, id);
+            }
             _ => self.u64_array(&row.notes().map(id).collect::<Vec<_>>()),
         }
+    }
+
+    /// Converts the id of each note once, and copies that text for each of its cells.
+    fn few_notes(&mut self, row: Cells<'_>, id: impl Fn(Note) -> u64) {
+        const AT_ONCE: usize = 64;
+        let mut ids = [([0; 8], 0); FEW_NOTES];
+        for ((short, length), note) in ids.iter_mut().zip(row.notes) {
+            let mut text = [b','; decimal::MAX_DIGITS];
+            let end = decimal::write(&mut text, 0, id(*note));
+            text[end] = b',';
+            short.copy_from_slice(&text[..8]);
+            *length = end + 1;
+        }
+        let mut text = [0; AT_ONCE * 8];
+        self.0.push(b'[');
+        for marks in row.marks.chunks(AT_ONCE) {
+            let length = marks.iter().fold(0, |at, &mark| {
+                let (short, length) = &ids[mark as usize % FEW_NOTES];
+                text[at..at + 8].copy_from_slice(short);
+                at + length
+            });
+            self.raw(&text[..length]);
+        }
+        self.close_array();
     }
 
     /// Appends the same number `count` times, each with a comma after it.
@@ -279,6 +358,33 @@ impl Json {
         match self.0.last_mut() {
             Some(last @ b',') => *last = b']',
             _ => self.0.push(b']'),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_description_is_written_as_serde_does() {
+        let full = RowMeta {
+            bucket_id: "route:\"1\"".into(),
+            label: Some("redis".into()),
+            start: Some(Vec::new()),
+            end: Some(b"\xff\x00ab".into()),
+            aggregate: true,
+            route_ids: Some(vec![1, 2]),
+            route_ids_truncated: Some(false),
+            route_count: 2,
+            split_unix_ms: Some(-1),
+            bookkeeping: true,
+        };
+        for meta in [full, RowMeta::default()] {
+            let mut json = Json(Vec::new());
+            json.meta(&meta);
+            json.raw("}");
+            assert_eq!(String::from_utf8(json.0).unwrap(), serde_json::to_string(&meta).unwrap());
         }
     }
 }

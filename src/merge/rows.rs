@@ -3,6 +3,8 @@
 
 use std::collections::{HashMap, HashSet};
 
+use smallvec::SmallVec;
+
 use super::{
     Divergence, Options,
     columns::{Timeline, column_of, is_within, merge_step},
@@ -10,8 +12,8 @@ use super::{
 use crate::matrix::{Matrix, RowMeta};
 
 /// The input rows that are merged into one row: the index of each input, and the index of the row in this input.
-/// Ordered by input.
-pub(super) type RowSources = Vec<(usize, usize)>;
+/// Ordered by input. Those of a cluster of three nodes need no allocation.
+pub(super) type RowSources = SmallVec<[(usize, usize); 3]>;
 
 /// All merged rows, in the order in which they first appear in the inputs.
 #[derive(Debug, Default)]
@@ -31,7 +33,7 @@ impl<'a> RowTable<'a> {
             let index = self.find_or_reserve(next, &meta.bucket_id);
             next = index + 1;
             if index == self.rows.len() {
-                self.rows.push(Vec::new());
+                self.rows.push(RowSources::new());
                 self.metas.push(meta);
             } else if is_different(self.metas[index], meta) {
                 let first = || Divergence { rows: 0, first_bucket_id: meta.bucket_id.clone() };

@@ -82,8 +82,22 @@ impl<'a> Cursor<'a> {
         found
     }
 
+    #[inline]
     pub(super) fn expect(&mut self, byte: u8) -> Result<()> {
-        if self.take(byte) { Ok(()) } else { Err(self.unexpected(format_args!("`{}`", char::from(byte)))) }
+        if self.take(byte) { Ok(()) } else { Err(self.missing(byte)) }
+    }
+
+    #[cold]
+    fn missing(&mut self, byte: u8) -> DecodeError {
+        self.unexpected(format_args!("`{}`", char::from(byte)))
+    }
+
+    /// Reads `text` if it comes next, without any white space. Returns whether it did.
+    #[inline]
+    pub(super) fn take_text(&mut self, text: &str) -> bool {
+        let found = self.rest().starts_with(text.as_bytes());
+        self.at += if found { text.len() } else { 0 };
+        found
     }
 
     /// Checks that only white space is left.
@@ -92,6 +106,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// The error for a value that is not what was expected.
+    #[cold]
     pub(super) fn unexpected(&mut self, expected: impl std::fmt::Display) -> DecodeError {
         let found = match self.peek() {
             None => "the end of the answer".to_owned(),
@@ -112,13 +127,22 @@ impl<'a> Cursor<'a> {
     pub(super) fn object(
         &mut self,
         known: &[&'static str],
-        mut field: impl FnMut(&mut Self, &'static str) -> Result<()>,
+        field: impl FnMut(&mut Self, &'static str) -> Result<()>,
     ) -> Result<()> {
         self.expect(b'{')?;
-        let mut seen = 0u32;
-        let mut next = 0;
-        let mut more = !self.take(b'}');
-        while more {
+        self.rest_of_object(known, 0, field)
+    }
+
+    /// The same after the `{` and some fields. `seen` has a bit for each of these, by its index in `known`.
+    pub(super) fn rest_of_object(
+        &mut self,
+        known: &[&'static str],
+        mut seen: u32,
+        mut field: impl FnMut(&mut Self, &'static str) -> Result<()>,
+    ) -> Result<()> {
+        let (mut next, mut is_first) = (0, seen == 0);
+        while if is_first { self.peek() != Some(b'}') } else { self.take(b',') } {
+            is_first = false;
             let index = self.field_name(known, next)?;
             self.expect(b':')?;
             match index {
@@ -132,12 +156,8 @@ impl<'a> Cursor<'a> {
                     field(self, known[index]).map_err(|error| error.within(known[index]))?;
                 }
             }
-            more = self.take(b',');
-            if !more {
-                self.expect(b'}')?;
-            }
         }
-        Ok(())
+        self.expect(b'}')
     }
 
     /// Reads the name of a field. Returns its index in `known`. Nodes send fields in the order of `known`, so the
@@ -171,6 +191,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Reads `null` as `None`, and any other value with `read`.
+    #[inline]
     pub(super) fn optional<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T>) -> Result<Option<T>> {
         if self.peek() == Some(b'n') && self.token() == b"null" {
             self.at += 4;
@@ -246,6 +267,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
+    #[inline]
     pub(super) fn u64(&mut self) -> Result<u64> {
         self.peek();
         match digits(self.rest()) {
@@ -286,6 +308,7 @@ impl<'a> Cursor<'a> {
 
 /// Reads the integer at the beginning of `text`. Returns it and its number of digits. `None` if it is not a valid
 /// integer: it has a leading zero, needs more than 64 bits, or something like `.5` follows.
+#[inline]
 fn digits(text: &[u8]) -> Option<(u64, usize)> {
     let mut value = 0u64;
     let mut length = 0;

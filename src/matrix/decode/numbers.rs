@@ -50,6 +50,11 @@ pub(super) fn identities(cursor: &mut Cursor<'_>, expected: usize) -> Result<Ide
         let mut count = 1;
         if let Some(second) = after_comma(cursor) {
             let period = text.len() - second.len();
+            if tries == 0 && is_repeated(text, period, expected) {
+                cursor.advance((expected - 1) * period);
+                cursor.expect(b']')?;
+                return Ok(Identities::constant(value, expected));
+            }
             let more = common_prefix(text, second) / period;
             cursor.advance(more * period);
             count += more;
@@ -64,6 +69,12 @@ pub(super) fn identities(cursor: &mut Cursor<'_>, expected: usize) -> Result<Ide
     cells.reserve(expected.min(cursor.rest().len() / 2));
     read_rest(cursor, &mut cells)?;
     Ok(Identities::from(cells))
+}
+
+/// Whether the whole array is its first number, `count` times. That number and its comma are `period` bytes.
+fn is_repeated(text: &[u8], period: usize, count: usize) -> bool {
+    let Some([all @ .., b']']) = text.get(..count.saturating_mul(period)) else { return false };
+    count > 1 && text[period - 1] == b',' && all[period..] == all[..all.len() - period]
 }
 
 /// The text that begins with the next number, if there is a comma before it. Without this check, the invalid `1 1 ]`

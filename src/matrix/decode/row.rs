@@ -33,8 +33,7 @@ pub(super) fn row_name(index: usize, bucket_id: &str) -> String {
 /// Reads one row.
 pub(super) fn read(cursor: &mut Cursor<'_>, index: usize, columns: usize) -> Result<Row> {
     let mut row = Unchecked { columns, ..Unchecked::default() };
-    cursor
-        .object(FIELDS, |cursor, field| row.field(cursor, field))
+    row.fields(cursor)
         .and_then(|()| row.check())
         .map_err(|error| error.within(row_name(index, &row.meta.bucket_id)))?;
     Ok(Row {
@@ -45,7 +44,35 @@ pub(super) fn read(cursor: &mut Cursor<'_>, index: usize, columns: usize) -> Res
     })
 }
 
-const FIELDS: &[&str] = &[
+/// Declares the fields of a row, in the order in which nodes send them.
+macro_rules! fields {
+    ($first:literal, $($name:literal,)+) => {
+        const FIELDS: &[&str] = &[$first, $($name),+];
+
+        impl Unchecked {
+            /// Reads fields as long as they are written as nodes do, and the others by the general rules. Comparing each name
+            /// with a constant needs far fewer instructions than searching for it.
+            fn fields(&mut self, cursor: &mut Cursor<'_>) -> Result<()> {
+                cursor.expect(b'{')?;
+                let (mut seen, mut bit) = (0, 1);
+                if cursor.take_text(concat!("\"", $first, "\":")) {
+                    seen = bit;
+                    self.field(cursor, $first).map_err(|error| error.within($first))?;
+                    $(
+                        bit <<= 1;
+                        if cursor.take_text(concat!(",\"", $name, "\":")) {
+                            seen |= bit;
+                            self.field(cursor, $name).map_err(|error| error.within($name))?;
+                        }
+                    )+
+                }
+                cursor.rest_of_object(FIELDS, seen, |cursor, field| self.field(cursor, field))
+            }
+        }
+    };
+}
+
+fields! {
     "bucket_id",
     "label",
     "start",
@@ -59,7 +86,7 @@ const FIELDS: &[&str] = &[
     "leader_terms",
     "conflict",
     "conflicts",
-];
+}
 
 /// The fields of a row that were read so far.
 #[derive(Default)]
@@ -75,6 +102,8 @@ struct Unchecked {
 }
 
 impl Unchecked {
+    #[expect(clippy::inline_always, reason = "for a constant name, only one arm is left")]
+    #[inline(always)]
     fn field(&mut self, cursor: &mut Cursor<'_>, field: &str) -> Result<()> {
         let meta = &mut self.meta;
         match field {
@@ -83,7 +112,7 @@ impl Unchecked {
             "start" => meta.start = cursor.optional(base64)?,
             "end" => meta.end = cursor.optional(base64)?,
             "aggregate" => meta.aggregate = cursor.optional(Cursor::boolean)?.unwrap_or_default(),
-            "route_ids" => meta.route_ids = cursor.optional(|cursor| numbers::values(cursor, 0))?,
+            "route_ids" => meta.route_ids = cursor.optional(|cursor| numbers::values(cursor, 1))?,
             "route_ids_truncated" => meta.route_ids_truncated = cursor.optional(Cursor::boolean)?,
             "route_count" => meta.route_count = cursor.optional(Cursor::u64)?.unwrap_or_default(),
             "values" => {
@@ -123,7 +152,19 @@ impl Unchecked {
     }
 }
 
+/// Keys up to this length are decoded on the stack, which spares the allocator's slow path for zeroed memory. Bytes.
+const SHORT_KEY: usize = 96;
+
 fn base64(cursor: &mut Cursor<'_>) -> Result<Vec<u8>> {
+    // Base64 has neither escapes nor control characters. So if the text up to the next quote is base64, it is the whole string.
+    let mut key = [0; SHORT_KEY];
+    if let [b'"', rest @ ..] = cursor.rest()
+        && let Some(end) = memchr::memchr(b'"', rest)
+        && let Ok(length) = BASE64.decode_slice(&rest[..end], &mut key)
+    {
+        cursor.advance(end + 2);
+        return Ok(key[..length].to_vec());
+    }
     let text = cursor.string_bytes()?;
     BASE64.decode(&text).map_err(|error| DecodeError::new(format!("{} is not base64: {error}", cursor::quoted(&text))))
 }
