@@ -293,6 +293,7 @@ impl PeerView {
             };
             context.explained(Failure { message, ..failure }, node, self.role)
         });
+        let failure = failure.or_else(|| node.left_out());
         self.answers = match &failure {
             Some(Failure { reason: Reason::Overload, .. }) => None,
             failure => Some(failure.is_none()),

@@ -94,6 +94,14 @@ impl Node {
         self.name == address || address.parse().is_ok_and(|address| self.state.get().addresses.contains(&address))
     }
 
+    /// Why its last answer was left out, if that was for lack of its id, and it still has told none.
+    pub(crate) fn left_out(&self) -> Option<Failure> {
+        let known = self.state.get();
+        let is_newest = |error: &LastError| Some(error.at) >= known.last_success;
+        let error = known.last_error.clone().filter(|error| error.reason == Reason::Aggregate && is_newest(error))?;
+        (self.id().is_none() && known.failing.is_none()).then(|| Failure::new(error.reason, error.message))
+    }
+
     /// Whether an entry with this name seems to lead to the same node.
     pub(crate) fn is_also(&self, name: &str) -> bool {
         self.state.update(|known| known.other_names.iter().any(|other| other == name))

@@ -1,9 +1,10 @@
 //! One node at two addresses, while no id tells so.
 
+use async_std::task;
 use keyviz_fanout::questions::CLUSTER_PATH;
 
 use super::{Node, add_seconds, assert_responded, config, row, start, wait_for, wait_for_columns};
-use crate::{running::DaemonProcess, stub::response};
+use crate::{running::DaemonProcess, stub::response, support::eventually};
 
 /// Two addresses with the same windows. The first one does not tell its id.
 fn twins(start: i64) -> [Node; 2] {
@@ -43,6 +44,9 @@ fn a_recorded_node_at_a_new_address_waits_for_its_id_and_the_answer_says_so() {
         wait_for(&daemon, "", "the new address", |matrix| matrix["fanout"]["nodes"][0]["node"] == proxy.name());
     assert_eq!((row(&unclear, "a"), &unclear["fanout"]["nodes"][0]["may_be_duplicate"]), (vec![1; 10], &true.into()));
     assert_responded(&unclear, 0, 1, false);
+    let is_named =
+        async || (daemon.ask_socket("status")["peers"][0]["last_error"]["reason"] == "aggregate").then_some(());
+    task::block_on(eventually("status to name the node", is_named));
 
     proxy.stub.set_cluster("n1", &[]);
     assert_eq!(row(&wait_for_columns(&daemon, 12), "a"), [1; 12]);
