@@ -10,7 +10,9 @@ use crate::{running::DaemonProcess, stub::response, support::eventually};
 fn twins(start: i64) -> [Node; 2] {
     let twins = [Node::start("n1"), Node::start("n1")];
     twins[0].stub.answer(CLUSTER_PATH, response("404 Not Found", "no route yet"));
-    twins.iter().for_each(|node| add_seconds(node, start, 1..11, |_| 1));
+    for node in &twins {
+        add_seconds(node, start, 1..11, |_| 1);
+    }
     twins
 }
 
