@@ -63,13 +63,13 @@ pub(crate) enum Access {
 pub(crate) fn beside(file: &Path, path: &Path) -> PathBuf {
     let beside = file.parent().map_or_else(|| path.to_owned(), |folder| folder.join(path));
     // Earlier versions made a folder with the name `~`. If a history is in there, it must not get lost.
-    let in_home = path.strip_prefix("~").ok().filter(|_| !beside.exists());
+    let in_home = path.strip_prefix("~").ok().filter(|_| !in_time(&beside, Path::exists).unwrap_or(true));
     in_home.and_then(|rest| Some(std::env::home_dir()?.join(rest))).unwrap_or(beside)
 }
 
 /// Whether users other than the owner and the group may read the file.
 pub(crate) fn is_open_to_others(path: &Path) -> bool {
-    path.metadata().is_ok_and(|file| file.permissions().mode() & 0o004 != 0)
+    in_time(path, Path::metadata).flatten().is_ok_and(|file| file.permissions().mode() & 0o004 != 0)
 }
 
 pub(crate) fn read_config(path: &Path, access: Access) -> Result<Vec<u8>, ReadError> {
@@ -80,11 +80,18 @@ pub(crate) fn read_config(path: &Path, access: Access) -> Result<Vec<u8>, ReadEr
 /// it, not even in its path.
 pub(crate) fn read_named(file: &Path, written: &Path, access: Access) -> Result<Vec<u8>, ReadError> {
     read_file(&beside(file, written), access, NAMED_SIZE_MAX).map_err(|error| {
-        if error.cause.kind() == io::ErrorKind::TimedOut || is_file_name(written, &error.path) {
+        if is_file_name(written, &error.path) {
             return error;
         }
-        let message = "there is no such file, and the value may be a secret; this key takes the path of a file";
-        ReadError { path: file.with_file_name(REDACTED), cause: io::Error::new(io::ErrorKind::NotFound, message) }
+        let unusable = |kind, why| {
+            io::Error::new(kind, format!("{why}, and the value may be a secret; this key takes the path of a file"))
+        };
+        let cause = match error.cause.kind() {
+            io::ErrorKind::TimedOut => error.cause,
+            kind @ io::ErrorKind::PermissionDenied => unusable(kind, "the service may not enter its folder"),
+            _ => unusable(io::ErrorKind::NotFound, "there is no such file"),
+        };
+        ReadError { path: file.with_file_name(REDACTED), cause }
     })
 }
 
@@ -189,6 +196,17 @@ mod tests {
         assert!(denied.contains("`chgrp keyviz-fanout /etc/x.toml && chmod 0640 /etc/x.toml`"), "{denied}");
         assert_eq!(explained(io::Error::new(io::ErrorKind::PermissionDenied, "its mode is 0644")), "its mode is 0644");
         assert!(explained(io::Error::from_raw_os_error(2)).contains("os error 2"));
+    }
+
+    #[test]
+    fn a_secret_in_place_of_a_name_is_not_repeated_if_the_folder_hangs() {
+        static SERVER: Mutex<()> = Mutex::new(());
+        let (file, _down) = (Path::new("/hanging/config.toml"), SERVER.lock().unwrap());
+        for (written, shown) in [("7c1e9b04a3f2d6e8", "/hanging/[redacted]"), ("token", "/hanging/token")] {
+            within(Duration::from_millis(10), &file.with_file_name(written), |_| drop(SERVER.lock())).unwrap_err();
+            let error = read_named(file, Path::new(written), Access::Secret).unwrap_err().to_string();
+            assert_eq!(error, format!("read {shown}: no result in 5s: {HANGS}"));
+        }
     }
 
     #[test]

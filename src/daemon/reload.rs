@@ -386,7 +386,7 @@ impl Taken {
 impl Report {
     /// Whether the caller's edit may not be in use.
     pub(crate) fn is_failure(&self) -> bool {
-        self.result == Verdict::Rejected || (self.result == Verdict::Unchanged && !self.lost.is_empty())
+        self.result == Verdict::Rejected || !self.lost.is_empty()
     }
 
     /// Logs one line, however many changes or problems there are. The problems of a file are not repeated if it was

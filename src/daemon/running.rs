@@ -28,10 +28,10 @@ const HISTORY_PATIENCE: Duration = Duration::from_secs(30);
 /// and records the history. Give [`Running::service`] to [`mount`](crate::mount).
 ///
 /// Without a `file`, it is looked for in [the usual places](crate::config::discover). `configure` adds what the node itself
-/// provides, such as its [`LocalSource`](crate::LocalSource). This returns when the members are known, which takes some seconds if
+/// provides, such as its [`LocalSource`](crate::LocalSource). This returns when the members are known, or after some seconds if
 /// a source of them does not answer.
 ///
-/// The process stays yours: this installs no signal handler and no logger, opens no socket, and tells systemd nothing.
+/// The process stays yours: this installs no signal handler and no logger, listens on no socket, and tells systemd nothing.
 pub async fn start(file: Option<&Path>, configure: impl FnOnce(Builder) -> Builder) -> Result<Running, OpenError> {
     let builder = configure(Service::builder(Config::default()));
     let (file, surroundings) =
