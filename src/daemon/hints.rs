@@ -55,15 +55,16 @@ impl Checked<'_> {
             "--adminEnabled --adminListen 0.0.0.0:8080 --adminTLSCertFile FILE --adminTLSKeyFile FILE",
             "ADMIN_ENABLED=true ADMIN_ADDRESS=0.0.0.0:8080 ADMIN_TLS_CERT_FILE=FILE ADMIN_TLS_KEY_FILE=FILE",
         );
-        Some(text(format!("Nothing is known of {nodes}. If the nodes run, their admin port is closed. {step}")))
+        let what = "If a node does not run, start it again. If it runs, its admin port is closed.";
+        Some(text(format!("There is no answer from {nodes}. {what} {step}")))
     }
 
     fn certificates(&self) -> Option<Hint> {
         let nodes = self.failing(|_, reason| reason == Reason::Tls)?;
-        let text =
-            format!("Nothing is known of {nodes}, because TLS fails. If the cluster has a CA of its own, name it:");
-        let command = Some(format!("{INIT} --ca-file FILE"));
-        self.active.snapshot.config.tls.ca_file.is_none().then_some(Hint { text, command })
+        let text = format!(
+            "Nothing is known of {nodes}, because TLS fails. If the CA of all nodes is not in tls.ca_file, name it:"
+        );
+        Some(Hint { text, command: Some(format!("{INIT} --ca-file FILE")) })
     }
 
     fn counting(&self) -> Option<Hint> {

@@ -181,3 +181,19 @@ fn a_handshake_that_never_ends_takes_only_the_connect_timeout() {
     let (reason, error) = answer.failure(&entry);
     assert!(reason == "tls" && error.ends_with("the handshake was not over within 100ms"), "{reason}: {error}");
 }
+
+#[test]
+fn status_names_the_step_for_a_closed_port_and_for_another_authority() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("config.toml");
+    fs::write(folder.path().join("roots.pem"), Authority::new("other").pem).unwrap();
+    let node = node(1, Some(&Authority::new("cluster").pair(&["127.0.0.1"])));
+    let text = format!("tls.ca_file = 'roots.pem'\nfanout.peers = ['https://{node}', '127.0.0.1:1']");
+    fs::write(&file, config_text(&text)).unwrap();
+    let daemon = DaemonProcess::with_file(folder, &file);
+    task::block_on(eventually("both hints", async || {
+        let printed = String::from_utf8(daemon.command(&["status"]).stdout).unwrap();
+        // Without a certificate, a node would not start with the advised address.
+        (printed.contains("init --write --ca-file FILE") && printed.contains("ADMIN_TLS_CERT_FILE=FILE")).then_some(())
+    }));
+}
