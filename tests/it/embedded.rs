@@ -289,7 +289,8 @@ fn the_node_serves_the_page_and_its_assets() {
         let node = node(&[]).await;
         let page = get(node, "/admin/keyviz/").await;
         assert_eq!(page.status, 200, "{}", page.body);
-        let asset = page.body.split('"').find(|text| text.starts_with("/admin/keyviz/assets/")).unwrap();
+        let asset = page.body.split('"').find(|text| text.starts_with("./assets/")).unwrap();
+        let asset = &asset.replacen('.', "/admin/keyviz", 1);
         assert_eq!(get(node, asset).await.status, 200, "{asset}");
         assert_eq!(ask(Method::Head, node, asset, "").await.status, 200, "{asset}");
         let unknown = get(node, "/admin/keyviz/assets/none.js").await;

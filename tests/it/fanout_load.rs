@@ -21,7 +21,7 @@ use crate::{
     network::{A, B, C, D, Network, NodeAnswer},
     running::DaemonProcess,
     stub::{Stub, ok_json},
-    support::eventually,
+    support::{eventually, in_own_process},
 };
 
 const ALL: [&str; 4] = [A, B, C, D];
@@ -57,36 +57,40 @@ fn wait_until_idle(daemon: &Daemon) {
 
 #[test]
 fn many_different_requests_at_once_are_all_answered() {
-    let network = slow_nodes(Duration::from_millis(2));
-    let limits = "fanout.timeout = \"30s\"\nfanout.connect_timeout = \"10s\"\n";
-    let daemon = Daemon::with_client(network, &file(None, &ALL, limits));
-    for answer in ask_at_once(&daemon, 200) {
-        answer.assert_responded(4, 4);
-        answer.assert_merge_of(&[&sample(1), &sample(2), &sample(3), &sample(4)]);
-    }
-    wait_until_idle(&daemon);
+    in_own_process(|| {
+        let network = slow_nodes(Duration::from_millis(2));
+        let limits = "fanout.timeout = \"30s\"\nfanout.connect_timeout = \"10s\"\n";
+        let daemon = Daemon::with_client(network, &file(None, &ALL, limits));
+        for answer in ask_at_once(&daemon, 200) {
+            answer.assert_responded(4, 4);
+            answer.assert_merge_of(&[&sample(1), &sample(2), &sample(3), &sample(4)]);
+        }
+        wait_until_idle(&daemon);
+    });
 }
 
 #[test]
 fn requests_that_wait_too_long_are_overload_and_open_no_breaker() {
-    // A node is blamed if it had half of the time. It needs much less than that, also on a busy machine.
-    let network = slow_nodes(Duration::from_millis(2500));
-    let limits = "fanout.timeout = \"12s\"\nfanout.breaker_failures = 1\n";
-    let daemon = Daemon::with_client(network.clone(), &file(None, &ALL, limits));
-    let mut overloaded = 0;
-    for answer in ask_at_once(&daemon, 700) {
-        for node in answer.nodes().iter().filter(|node| node["ok"] == false) {
-            assert_eq!(node["reason"], "overload", "{node}");
-            overloaded += 1;
+    in_own_process(|| {
+        // A node is blamed if it had half of the time. It needs much less than that, also on a busy machine.
+        let network = slow_nodes(Duration::from_millis(2500));
+        let limits = "fanout.timeout = \"12s\"\nfanout.breaker_failures = 1\n";
+        let daemon = Daemon::with_client(network.clone(), &file(None, &ALL, limits));
+        let mut overloaded = 0;
+        for answer in ask_at_once(&daemon, 700) {
+            for node in answer.nodes().iter().filter(|node| node["ok"] == false) {
+                assert_eq!(node["reason"], "overload", "{node}");
+                overloaded += 1;
+            }
+            assert!(answer.status == 200 || answer.code() == "no_node_answered", "{}", answer.text());
         }
-        assert!(answer.status == 200 || answer.code() == "no_node_answered", "{}", answer.text());
-    }
-    assert!(overloaded > 0, "700 requests are too many to run at the same time");
-    wait_until_idle(&daemon);
-    daemon.matrix("").assert_responded(4, 4);
-    let config = daemon.ask("/admin/api/v1/keyviz/config").json();
-    let peers = config["peers"].as_array().unwrap();
-    assert!(peers.iter().all(|peer| peer["breaker"] == "closed"), "{config}");
+        assert!(overloaded > 0, "700 requests are too many to run at the same time");
+        wait_until_idle(&daemon);
+        daemon.matrix("").assert_responded(4, 4);
+        let config = daemon.ask("/admin/api/v1/keyviz/config").json();
+        let peers = config["peers"].as_array().unwrap();
+        assert!(peers.iter().all(|peer| peer["breaker"] == "closed"), "{config}");
+    });
 }
 
 #[test]
@@ -138,37 +142,41 @@ fn with_memory_for_one_body_requests_run_one_after_the_other() {
 /// As they are, the answers would need twice the budget.
 #[test]
 fn answers_of_many_nodes_are_held_in_little_memory() {
-    let addresses: Vec<_> = (1..=40).map(|n| format!("192.0.2.{n}:8080")).collect();
-    let addresses: Vec<_> = addresses.iter().map(String::as_str).collect();
-    let network = Network::default();
-    let matrices: Vec<_> = (1..=40).map(|number| dense(number, 256, 500)).collect();
-    for ((address, matrix), number) in addresses.iter().zip(&matrices).zip(1..) {
-        network.node(address, &format!("n{number}"), matrix);
-    }
-    let limits = "fanout.timeout = \"2m\"\nfanout.body_cap = \"1MiB\"\nfanout.memory_budget = \"32MiB\"\n";
-    let daemon = Daemon::with_client(network, &file(None, &addresses, limits));
-    let answer = daemon.matrix("");
-    answer.assert_responded(40, 40);
-    answer.assert_merge_of(&matrices.iter().collect::<Vec<_>>());
-    wait_until_idle(&daemon);
+    in_own_process(|| {
+        let addresses: Vec<_> = (1..=40).map(|n| format!("192.0.2.{n}:8080")).collect();
+        let addresses: Vec<_> = addresses.iter().map(String::as_str).collect();
+        let network = Network::default();
+        let matrices: Vec<_> = (1..=40).map(|number| dense(number, 256, 500)).collect();
+        for ((address, matrix), number) in addresses.iter().zip(&matrices).zip(1..) {
+            network.node(address, &format!("n{number}"), matrix);
+        }
+        let limits = "fanout.timeout = \"2m\"\nfanout.body_cap = \"1MiB\"\nfanout.memory_budget = \"32MiB\"\n";
+        let daemon = Daemon::with_client(network, &file(None, &addresses, limits));
+        let answer = daemon.matrix("");
+        answer.assert_responded(40, 40);
+        answer.assert_merge_of(&matrices.iter().collect::<Vec<_>>());
+        wait_until_idle(&daemon);
+    });
 }
 
 #[test]
 fn too_many_columns_or_rows_are_too_large() {
-    let columns = vec!["0"; 300_000].join(",");
-    let rows: Vec<_> = (0..300_000).map(|id| format!(r#"{{"bucket_id":"{id}","values":[]}}"#)).collect();
-    for (columns, rows, what) in [(columns, String::new(), "columns"), (String::new(), rows.join(","), "rows")] {
-        let network = Network::of(&[A]);
-        let body = format!(r#"{{"column_unix_ms":[{columns}],"rows":[{rows}],"series":"writes"}}"#);
-        network.set_answer(B, MATRIX_PATH, NodeAnswer::new(200, body));
-        // A busy machine needs some seconds to read this.
-        let file = file(None, &[A, B], "fanout.timeout = \"1m\"\n");
-        let answer = Daemon::with_client(network, &file).matrix("");
-        answer.assert_merge_of(&[&sample(1)]);
-        let (reason, error) = answer.failure(B);
-        assert_eq!(reason, "too_large");
-        assert!(error.contains(&format!("300000 {what}")), "{error}");
-    }
+    in_own_process(|| {
+        let columns = vec!["0"; 300_000].join(",");
+        let rows: Vec<_> = (0..300_000).map(|id| format!(r#"{{"bucket_id":"{id}","values":[]}}"#)).collect();
+        for (columns, rows, what) in [(columns, String::new(), "columns"), (String::new(), rows.join(","), "rows")] {
+            let network = Network::of(&[A]);
+            let body = format!(r#"{{"column_unix_ms":[{columns}],"rows":[{rows}],"series":"writes"}}"#);
+            network.set_answer(B, MATRIX_PATH, NodeAnswer::new(200, body));
+            // A busy machine needs some seconds to read this.
+            let file = file(None, &[A, B], "fanout.timeout = \"1m\"\n");
+            let answer = Daemon::with_client(network, &file).matrix("");
+            answer.assert_merge_of(&[&sample(1)]);
+            let (reason, error) = answer.failure(B);
+            assert_eq!(reason, "too_large");
+            assert!(error.contains(&format!("300000 {what}")), "{error}");
+        }
+    });
 }
 
 /// A valid answer that needs much more memory than it has bytes: rows of zeros.

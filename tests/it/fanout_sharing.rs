@@ -11,6 +11,7 @@ use crate::{
     daemon::{Daemon, config, get, sample},
     network::{A, B, Network, NodeAnswer},
     stub::{Action, CHUNKED, Stub, chunks, ok_json},
+    support::in_own_process,
 };
 
 const DELAY: Duration = Duration::from_millis(400);
@@ -88,21 +89,23 @@ fn if_the_first_client_disconnects_the_others_still_get_the_answer() {
 
 #[test]
 fn bodies_wait_for_free_memory_and_all_succeed() {
-    let mut body = matrix::encode(&sample(2));
-    body.resize(3 << 20, b' ');
-    let wire = [CHUNKED.as_bytes(), &chunks(&body, 50_000), b"0\r\n\r\n"].concat();
-    let peers: Vec<_> =
-        (1..=5).map(|n| Stub::with_script(&format!("n{n}"), vec![Action::Send(wire.clone())])).collect();
-    let names: Vec<_> = peers.iter().map(Stub::name).collect();
-    let names: Vec<_> = names.iter().map(String::as_str).collect();
-    for budget in ["4MiB", "7MiB"] {
-        let limits = format!(
-            "fanout.timeout = \"30s\"\nfanout.body_cap = \"4MiB\"\n\
+    in_own_process(|| {
+        let mut body = matrix::encode(&sample(2));
+        body.resize(3 << 20, b' ');
+        let wire = [CHUNKED.as_bytes(), &chunks(&body, 50_000), b"0\r\n\r\n"].concat();
+        let peers: Vec<_> =
+            (1..=5).map(|n| Stub::with_script(&format!("n{n}"), vec![Action::Send(wire.clone())])).collect();
+        let names: Vec<_> = peers.iter().map(Stub::name).collect();
+        let names: Vec<_> = names.iter().map(String::as_str).collect();
+        for budget in ["4MiB", "7MiB"] {
+            let limits = format!(
+                "fanout.timeout = \"30s\"\nfanout.body_cap = \"4MiB\"\n\
              fanout.memory_budget = \"{budget}\"\nmerge.step = \"off\"\n"
-        );
-        let answer = Daemon::start(&config(None, &names, &limits)).matrix("");
-        answer.assert_responded(5, 5);
-    }
+            );
+            let answer = Daemon::start(&config(None, &names, &limits)).matrix("");
+            answer.assert_responded(5, 5);
+        }
+    });
 }
 
 #[test]

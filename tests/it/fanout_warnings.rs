@@ -14,6 +14,7 @@ use crate::{
     daemon::{Answer, Daemon, config, sample},
     merge_support::{node, row, row_without_identity, with_start},
     network::{A, B, C, Network, NodeAnswer},
+    support::in_own_process,
 };
 
 const NONE: [&str; 0] = [];
@@ -120,21 +121,24 @@ fn an_answer_can_have_several_warnings() {
 
 #[test]
 fn a_node_that_makes_the_result_too_large_is_left_out() {
-    let columns: Vec<i64> = (1..=200_000).map(|minute| 1_700_000_000_000 + minute * 60_000).collect();
-    let long = node(&columns, [row("route:1", &vec![2; columns.len()])]);
-    let rows = |names: std::ops::Range<u32>| node(&columns[..1], names.map(|name| row(&format!("route:{name}"), &[1])));
-    let network = Network::of(&[A, B, C]);
-    for (address, matrix) in [(A, &long), (B, &rows(2..202)), (C, &rows(2..12))] {
-        network.set_answer(address, MATRIX_PATH, NodeAnswer::matrix(matrix));
-    }
-    let daemon = Daemon::with_client(network, &config(Some(A), &[B, C], "fanout.timeout = \"1m\"\n"));
-    let answer = daemon.matrix("");
-    answer.assert_responded(2, 3);
-    let (reason, error) = answer.failure(B);
-    assert_eq!(reason, "too_large");
-    assert!(error.contains("too many for fanout.memory_budget") && error.contains("shorter range"), "{error}");
-    let peers = daemon.ask("/admin/api/v1/keyviz/config").json()["peers"].clone();
-    assert_eq!(peers[0]["last_error"]["reason"], "too_large", "{peers}");
-    let columns = format!("from_unix_ms={}&to_unix_ms={}", columns[0], columns[200]);
-    daemon.matrix(&columns).assert_responded(3, 3);
+    in_own_process(|| {
+        let columns: Vec<i64> = (1..=200_000).map(|minute| 1_700_000_000_000 + minute * 60_000).collect();
+        let long = node(&columns, [row("route:1", &vec![2; columns.len()])]);
+        let rows =
+            |names: std::ops::Range<u32>| node(&columns[..1], names.map(|name| row(&format!("route:{name}"), &[1])));
+        let network = Network::of(&[A, B, C]);
+        for (address, matrix) in [(A, &long), (B, &rows(2..202)), (C, &rows(2..12))] {
+            network.set_answer(address, MATRIX_PATH, NodeAnswer::matrix(matrix));
+        }
+        let daemon = Daemon::with_client(network, &config(Some(A), &[B, C], "fanout.timeout = \"1m\"\n"));
+        let answer = daemon.matrix("");
+        answer.assert_responded(2, 3);
+        let (reason, error) = answer.failure(B);
+        assert_eq!(reason, "too_large");
+        assert!(error.contains("too many for fanout.memory_budget") && error.contains("shorter range"), "{error}");
+        let peers = daemon.ask("/admin/api/v1/keyviz/config").json()["peers"].clone();
+        assert_eq!(peers[0]["last_error"]["reason"], "too_large", "{peers}");
+        let columns = format!("from_unix_ms={}&to_unix_ms={}", columns[0], columns[200]);
+        daemon.matrix(&columns).assert_responded(3, 3);
+    });
 }

@@ -117,7 +117,9 @@ impl Cluster {
 }
 
 fn text(timeout: Duration) -> String {
-    config(Some(A), &ADDRESSES[1..], &format!("fanout.timeout = \"{}ms\"\n", timeout.as_millis()))
+    // A request waits for ids at most as long as for a connection, and a busy machine can miss the default.
+    let (ms, connect_ms) = (timeout.as_millis(), timeout.as_millis() / 4);
+    config(Some(A), &ADDRESSES[1..], &format!("fanout.timeout = '{ms}ms'\nfanout.connect_timeout = '{connect_ms}ms'\n"))
 }
 
 /// What an answer says, without times. No node may count twice in it.

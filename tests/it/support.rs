@@ -35,20 +35,39 @@ pub(crate) fn left_out(why: &str) {
 /// Runs `test` where it may mount file systems, also for a user who is not root: the current test starts again, in a user and
 /// mount namespace of its own. Its mounts end with it.
 pub(crate) fn with_own_mounts(test: impl FnOnce()) {
-    const INSIDE: &str = "KEYVIZ_TEST_HAS_OWN_MOUNTS";
-    if env::var_os(INSIDE).is_some() {
-        return test();
-    }
     let unshare = || {
         let mut command = Command::new("unshare");
-        command.args(["--user", "--map-root-user", "--mount"]).env(INSIDE, "1");
+        command.args(["--user", "--map-root-user", "--mount"]);
         command
     };
-    let probe = unshare().args(["mount", "-t", "tmpfs", "tmpfs"]).arg(env::temp_dir()).output();
-    if !probe.is_ok_and(|probe| probe.status.success()) {
-        return left_out("it mounts a file system, which needs user namespaces");
+    let may_mount = || {
+        let probe = unshare().args(["mount", "-t", "tmpfs", "tmpfs"]).arg(env::temp_dir()).output();
+        probe.is_ok_and(|probe| probe.status.success())
+    };
+    if env::var_os(ALONE).is_some() {
+        test();
+    } else if may_mount() {
+        run_again(unshare().arg(env::current_exe().unwrap()));
+    } else {
+        left_out("it mounts a file system, which needs user namespaces");
     }
-    let output = unshare().arg(env::current_exe().unwrap()).args(["--exact", &test_name()]).output().unwrap();
+}
+
+/// Runs `test` in a process of its own. All daemons in a process share the few threads of async-std, so one with much work
+/// would make those of other tests miss their deadlines.
+pub(crate) fn in_own_process(test: impl FnOnce()) {
+    if env::var_os(ALONE).is_some() {
+        test();
+    } else {
+        run_again(&mut Command::new(env::current_exe().unwrap()));
+    }
+}
+
+/// Set in a process that was started for one test.
+const ALONE: &str = "KEYVIZ_TEST_RUNS_ALONE";
+
+fn run_again(tests: &mut Command) {
+    let output = tests.args(["--exact", &test_name()]).env(ALONE, "1").output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(said.contains("ok. 1 passed"), "{said}{}", String::from_utf8_lossy(&output.stderr));
 }
