@@ -1,9 +1,6 @@
 //! Finds the hosts on which somebody forgot an edit: their daemons have other values for the settings that should be equal.
 
-use std::{
-    collections::{BTreeMap, HashSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, HashSet};
 
 use async_std::future::timeout;
 use futures_util::future::join_all;
@@ -13,15 +10,12 @@ use super::{hints::Hint, service::Service};
 use crate::{
     config::{SharedSettings, host_and_port},
     matrix::selected_nodes,
-    nodes::{AskedFor, Caller, Endpoint, INSTANCE_HEADER, Node, Snapshot},
+    nodes::{AskedFor, Caller, Endpoint, INSTANCE_HEADER, Node, Snapshot, own_timeout},
     replication::READY_PATH,
 };
 
 /// The [`SharedSettings`] of a daemon. They are hashes, so the question needs no session, and works without a signing key.
 pub(crate) const SETTINGS_HEADER: &str = "X-Keyviz-Shared-Settings";
-
-/// A hint is not worth making `status` slow, and a daemon answers this from memory.
-const PATIENCE: Duration = Duration::from_secs(2);
 
 /// The daemon of another host.
 #[derive(Debug, Serialize, Deserialize)]
@@ -39,7 +33,9 @@ pub(super) async fn compare_with_others(snapshot: &Snapshot) -> Vec<OtherHost> {
     let mut known = HashSet::new();
     let daemons = nodes.iter().filter_map(|node| Some((node, snapshot.daemon_beside(node)?)));
     let daemons: Vec<_> = daemons.filter(|(_, daemon)| known.insert(daemon.url.clone())).collect();
-    let answers = daemons.iter().map(|(node, daemon)| timeout(PATIENCE, compare(snapshot, &own, node, daemon)));
+    let answers = daemons
+        .iter()
+        .map(|(node, daemon)| timeout(own_timeout(&snapshot.config), compare(snapshot, &own, node, daemon)));
     join_all(answers.collect::<Vec<_>>()).await.into_iter().flatten().flatten().collect()
 }
 
@@ -62,8 +58,8 @@ pub(super) fn hints(hosts: &[OtherHost]) -> Vec<Hint> {
 async fn compare(snapshot: &Snapshot, own: &SharedSettings, node: &Node, daemon: &Endpoint) -> Option<OtherHost> {
     let addresses = node.state.get().addresses.into_iter().map(|at| at.to_string()).chain([node.name.clone()]);
     let query = addresses.map(|at| format!("node={at}")).collect::<Vec<_>>().join("&");
-    let answer =
-        snapshot.ask_daemon(daemon, (READY_PATH, &query), (&Caller::default(), AskedFor::Daemon), PATIENCE).await?;
+    let asked = (&Caller::default(), AskedFor::Daemon);
+    let answer = snapshot.ask_daemon(daemon, (READY_PATH, &query), asked, own_timeout(&snapshot.config)).await?;
     let header = |name| answer.header(name).map(|values| values.last().as_str());
     let theirs = header(SETTINGS_HEADER).filter(|_| header(INSTANCE_HEADER) != Some(snapshot.instance()))?;
     let differs_in = own.differing(theirs)?.into_iter().map(Into::into).collect();

@@ -293,7 +293,7 @@ impl PeerView {
             };
             context.explained(Failure { message, ..failure }, node, self.role)
         });
-        let failure = failure.or_else(|| node.left_out());
+        let failure = failure.or_else(|| node.left_out(context.snapshot.all()));
         self.answers = match &failure {
             Some(Failure { reason: Reason::Overload, .. }) => None,
             failure => Some(failure.is_none()),

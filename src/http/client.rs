@@ -296,8 +296,8 @@ impl<T: AsyncRead + Unpin> AsyncRead for Wire<T> {
             return Poll::Pending;
         }
         let read = match Pin::new(&mut self.inner).poll_read(cx, buf) {
-            // We ask servers to close the connection, and many do so without TLS's `close_notify`. A body that is cut short is
-            // noticed as it is without TLS: by its declared length, or because it is not valid.
+            // We ask servers to close the connection, and many do so without TLS's `close_notify`. As without TLS, a body that
+            // is cut short is noticed only by its declared length, or if it is not valid.
             Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(0)),
             read => read,
         };

@@ -81,6 +81,9 @@ pub(super) type Unidentified = (Arc<Node>, Flight<()>);
 /// Asks each node for its id if that is due, unless its breaker is open. Does not wait for nodes that were too slow or failed
 /// before. Waits for the others, but only for a part of the deadline. Later answers are noted when they come.
 pub(super) async fn ask_for_ids(context: &Context) -> Vec<Unidentified> {
+    if let Some(session) = context.caller.credentials.admin_session() {
+        context.snapshot.nodes.sent.note(session);
+    }
     let mut unidentified = ask_due(context).await;
     if context.snapshot.forget_contradicting_ids() {
         unidentified.extend(ask_due(context).await);
@@ -127,16 +130,17 @@ fn patience(snapshot: &Snapshot) -> Duration {
 /// Asks these nodes for their ids, unless that was done `since`, and waits for the answers.
 pub(super) async fn ask_again(context: &Context, nodes: &[Arc<Node>], since: Instant) {
     let again = nodes.iter().map(async |node| {
+        // A node that never tells its id must not delay each request until the deadline.
+        let is_prompt = node.state.update(|known| known.without_id_since.is_none());
         let answer = async {
             if let Some(under_way) = context.snapshot.nodes.questions.under_way(&key(context, node)) {
                 under_way.await;
             }
-            if node.state.update(|known| known.asked_at < Some(since)) {
+            // The question of another caller may not be answered yet.
+            if node.state.update(|known| if is_prompt { known.identified } else { known.asked_at }) < Some(since) {
                 ask(context, node, Instant::now()).await;
             }
         };
-        // A node that never tells its id must not delay each request until the deadline.
-        let is_prompt = node.state.update(|known| known.without_id_since.is_none());
         let remaining = context.deadline.remaining();
         let _ = timeout(if is_prompt { remaining } else { remaining.min(patience(&context.snapshot)) }, answer).await;
     });
@@ -172,10 +176,17 @@ async fn identify(context: Context, node: Arc<Node>, began: Instant) {
     let was_ourselves = node.state.update(|known| known.identity == Identity::Ourselves);
     let ((), cluster) = join(node.look_up(within), context.ask_one(&node, &Cluster)).await;
     let redactor = context.caller.credentials.redactor();
-    let identity = identity_of(&cluster, &redactor);
+    let sent = &context.snapshot.nodes.sent;
+    let identity = match identity_of(&cluster, &redactor) {
+        Identity::Known(id) if sent.has(&id) => Identity::Unasked,
+        identity => identity,
+    };
     node.state.update(|known| {
         match &cluster {
-            Ok(cluster) => (known.members, known.members_at) = (members_of(cluster, &redactor), Some(began)),
+            Ok(cluster) => {
+                (known.members, known.members_at) = (members_of(cluster, &redactor), Some(began));
+                known.members.retain(|id| !sent.has(id));
+            }
             // The next caller may have a valid session.
             Err(failure) if failure.refusal().is_some() && !failure.ourselves => return known.ask_again(),
             Err(_) => {}
@@ -224,8 +235,11 @@ impl Known {
             Identity::Unasked | Identity::Unanswered => !self.identity.is_settled(),
         };
         if replaces {
-            self.has_equal &= self.identity == told;
-            (self.identity, self.identified) = (told, Some(began));
+            let is_same = self.identity == told;
+            self.has_equal &= is_same;
+            // The answer to an earlier question can come after that to a later one.
+            self.identified = self.identified.filter(|_| is_same).max(Some(began));
+            self.identity = told;
         }
     }
 }

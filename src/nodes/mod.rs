@@ -23,6 +23,7 @@ mod node;
 mod own;
 pub(crate) mod roles;
 mod routes;
+mod sent;
 mod snapshot;
 mod twins;
 
@@ -73,6 +74,7 @@ pub struct Nodes {
     in_process: Option<Arc<Node>>,
     instance: String,
     questions: identify::Questions,
+    sent: sent::SentSessions,
     /// Checks whether the local node is up that are under way, by node.
     checks: Arc<Flights<usize, ()>>,
     listen: OnceLock<SocketAddr>,
@@ -92,6 +94,7 @@ impl Default for Nodes {
             in_process: None,
             instance: uuid::Uuid::new_v4().to_string(),
             questions: Arc::default(),
+            sent: sent::SentSessions::default(),
             checks: Arc::default(),
             listen: OnceLock::new(),
             leaders: routes::Leaders::default(),

@@ -94,12 +94,14 @@ impl Node {
         self.name == address || address.parse().is_ok_and(|address| self.state.get().addresses.contains(&address))
     }
 
-    /// Why its last answer was left out, if that was for lack of its id, and it still has told none.
-    pub(crate) fn left_out(&self) -> Option<Failure> {
+    /// Why its answer was left out, if that was for lack of its id or that of its twin among `others`, and this still lasts.
+    pub(crate) fn left_out<'a>(&self, mut others: impl Iterator<Item = &'a Arc<Self>>) -> Option<Failure> {
         let known = self.state.get();
-        let is_newest = |error: &LastError| Some(error.at) >= known.last_success;
-        let error = known.last_error.clone().filter(|error| error.reason == Reason::Aggregate && is_newest(error))?;
-        (self.id().is_none() && known.failing.is_none()).then(|| Failure::new(error.reason, error.message))
+        let error = known.last_error.filter(|error| error.reason == Reason::Aggregate && known.failing.is_none())?;
+        let has_no_id = self.id().is_none();
+        let has_twin = others.any(|other| other.is_also(&self.name) && (has_no_id || other.id().is_none()));
+        (has_twin || has_no_id && Some(error.at) >= known.last_success)
+            .then(|| Failure::new(error.reason, error.message))
     }
 
     /// Whether an entry with this name seems to lead to the same node.

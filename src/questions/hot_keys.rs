@@ -205,6 +205,8 @@ impl Question for EachNode {
             (Ok(one), Ok(other)) if one.snapshot_at == other.snapshot_at && one.keys == other.keys => {
                 if one.keys.is_empty() { Likeness::Alike } else { Likeness::Equal }
             }
+            // One node can end its window between two calls.
+            (Ok(one), Ok(other)) if one.snapshot_at != other.snapshot_at => Likeness::Unknown,
             _ => Likeness::Different,
         }
     }

@@ -25,6 +25,7 @@ fn a_node_that_is_listed_twice_is_stored_once() {
     let reads = wait_for(&daemon, "series=reads", "recorded reads", |matrix| matrix["history"]["columns"] == 10);
     assert_eq!(row(&reads, "a"), [3; 10]);
     assert_responded(&reads, 1, 2, false);
+    assert_eq!(daemon.ask_socket("status")["peers"][1]["last_error"]["reason"], "aggregate");
 
     // The history knows the node only by the address that is taken away.
     daemon.edit(&config(folder.path(), &[&node], ""));
