@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use async_std::task;
 use keyviz_fanout::{
     config::load,
     nodes::INSTANCE_HEADER,
@@ -13,6 +14,7 @@ use keyviz_fanout::{
 use crate::{
     daemon::{Answer, Daemon, SLACK, config, get, sample},
     network::{A, B, C, D, Network, NodeAnswer},
+    support::eventually,
 };
 
 /// The nodes of an answer as name and role.
@@ -317,11 +319,12 @@ fn a_node_that_answers_again_is_not_counted_twice() {
     for path in [CLUSTER_PATH, MATRIX_PATH] {
         network.set_answer(C, path, NodeAnswer::never());
     }
-    let limits = "fanout.timeout = \"600ms\"\nfanout.connect_timeout = \"500ms\"\n";
+    let limits = "fanout.timeout = \"3s\"\nfanout.connect_timeout = \"500ms\"\n";
     let daemon = Daemon::with_client(network.clone(), &config(Some(A), &[B, C], limits));
     daemon.matrix("").assert_responded(2, 3);
+    task::block_on(eventually("the question for the id to end", async || (network.open() == 0).then_some(())));
     network.node(C, "n1", &sample(1));
-    let cluster = NodeAnswer::new(200, r#"{"node_id":"n1"}"#).after(Duration::from_millis(200));
+    let cluster = NodeAnswer::new(200, r#"{"node_id":"n1"}"#).after(Duration::from_millis(700));
     network.set_answer(C, CLUSTER_PATH, cluster);
     for _ in 0..2 {
         let answer = daemon.matrix("");

@@ -22,9 +22,11 @@ async function open(found: Found[], hash = "", options: BrowserContextOptions = 
   const refusal = { error: "hotkeys_disabled", message: "hot keys are off" };
   await page.context().route("**/keyviz/hotkeys?*", (route) => route.fulfill({ status: 503, json: refusal }));
   const asked = await answerWithFindings(page, now, found);
-  // The page may already have asked once.
+  // The page may already have asked once, or be about to.
+  const address = page.url();
+  await page.goto("about:blank");
   asked.length = 0;
-  await page.reload();
+  await page.goto(address);
   return { page, pictures, asked };
 }
 

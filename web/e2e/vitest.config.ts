@@ -1,11 +1,11 @@
 import { defineConfig } from "vitest/config";
 
-// Runs four files at a time: each starts a Chromium and daemons, and mostly waits for them. The timeouts are much longer
+// Runs three files at a time: each starts a Chromium and daemons, and mostly waits for them. The timeouts are much longer
 // than usually needed, because the machine may be busy.
 export default defineConfig({
   test: {
     include: ["*.spec.ts"],
-    maxWorkers: 4,
+    maxWorkers: 3,
     testTimeout: 300_000,
     hookTimeout: 300_000,
     expect: { poll: { timeout: 60_000 } },

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use async_std::task;
 use keyviz_fanout::questions::MATRIX_PATH;
 use serde_json::{Value, json};
 
@@ -16,6 +17,7 @@ use crate::{
     daemon::sample,
     running::{DaemonProcess, HEAD, config_text, get, keyviz},
     stub::{Action, Script, Stub, ok_json},
+    support::eventually,
 };
 
 const PEERS: &str = "fanout.peers = ['127.0.0.1:1']\n";
@@ -110,7 +112,7 @@ fn commands_find_the_socket_in_a_file_with_other_mistakes() {
 #[test]
 fn a_daemon_that_shuts_down_still_answers_status_and_open_requests() {
     let slow: Script =
-        [vec![Action::Pause(Duration::from_secs(4))], ok_json(keyviz_fanout::matrix::encode(&sample(1)))].concat();
+        [vec![Action::Pause(Duration::from_secs(8))], ok_json(keyviz_fanout::matrix::encode(&sample(1)))].concat();
     let node = Stub::with_script("n1", slow);
     let text = format!("fanout.peers = ['{}']\nfanout.timeout = '20s'\nserver.shutdown_grace = '20s'", node.name());
     let mut daemon = DaemonProcess::start(&text);
@@ -120,8 +122,11 @@ fn a_daemon_that_shuts_down_still_answers_status_and_open_requests() {
         thread::sleep(Duration::from_millis(5));
     }
     daemon.signal("-TERM");
-    let draining = std::iter::repeat_with(|| daemon.ask_socket("status")).find(|status| status["draining"] == true);
-    assert_eq!(draining.unwrap()["generation"], 1);
+    // Before that, `status` would wait for the slow node.
+    let drains = async || get(address, "/admin/readyz", "").filter(|answer| answer.status == 503).map(drop);
+    task::block_on(eventually("the shutdown to begin", drains));
+    let draining = daemon.ask_socket("status");
+    assert_eq!((&draining["draining"], &draining["generation"]), (&true.into(), &1.into()));
     let status = daemon.command(&["status"]);
     assert_eq!(status.status.code(), Some(1), "{}", err(&status));
     let shown = String::from_utf8(status.stdout).unwrap();
