@@ -5,7 +5,12 @@ import { type Browser, type BrowserContextOptions, chromium, type Page, type Rou
 import { expect } from "vitest";
 
 /** The first one has no windows to draw, so the tests need less time with it. */
-const PLACES = ["/usr/bin/chromium-headless-shell", "/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
+const PLACES = [
+  "/usr/bin/chromium-headless-shell",
+  "/usr/bin/chromium",
+  "/usr/bin/chromium-browser",
+  "/usr/bin/google-chrome",
+];
 
 /** Each test has a window of its own. With these, Chromium 156 needs twice the processor time to open one. */
 const WINDOW_FEATURES = [
