@@ -21,8 +21,10 @@ INSTALLED_DEB := $(call installed,cargo-deb,$(DEB_VERSION))
 DENY := $(or $(INSTALLED_DENY),$(TOOLS)/bin/cargo-deny)
 SEMVER := $(or $(INSTALLED_SEMVER),$(TOOLS)/bin/cargo-semver-checks)
 DEB := $(or $(INSTALLED_DEB),$(TOOLS)/bin/cargo-deb)
-# A build without optimizations and debug information is the quickest, and fast enough for a program that runs once.
-INSTALL := CARGO_PROFILE_DEV_DEBUG=0 $(CARGO) install --locked --debug --root $(TOOLS)
+# A build without optimizations and debug information is the quickest, and fast enough for a program that runs once. The
+# manifest of cargo-semver-checks would optimize all its dependencies, which takes four times as long.
+INSTALL := CARGO_PROFILE_DEV_DEBUG=0 $(CARGO) install --locked --debug --root $(TOOLS) \
+	--config 'profile.dev.package."*".opt-level=0'
 # ruff and mypy.
 LINTERS := $(TOOLS)/python
 

@@ -79,6 +79,9 @@ pub(super) struct Listed {
     pub(super) rows: Option<usize>,
     pub(super) columns: Option<usize>,
     pub(super) generated_at: Option<String>,
+    /// Nodes that fail to tell their id and have no windows get this.
+    #[serde(rename = "may_be_duplicate")]
+    _may_be_duplicate: Option<bool>,
 }
 
 #[derive(Debug, Deserialize)]

@@ -78,7 +78,7 @@ impl Clients<'_> {
         let settings = self.edits.of_generation(self.daemon, generation)?;
         let block = self.checker.check(&Case { question, answer: &answer, settings: &settings, asked_at, took });
         let block = block.map_err(|violation| {
-            format!("{question}\nstatus {} after {took:?} with {settings:?}:\n{violation}", answer.status)
+            format!("{violation}\n{question}\nstatus {} after {took:?} with {settings:?}", answer.status)
         })?;
         let mut tally = self.tally.lock().unwrap();
         tally.requests += 1;
