@@ -1,11 +1,13 @@
 //! Compares two times, such as the last hour and the same hour yesterday: the matrix of both, and what changed most.
 //!
 //! Both are read from the history. What is not recorded is unknown, so rates are about the columns that are recorded at both
-//! times. What has no counts there had no traffic.
+//! times, with the same nodes. What has no counts there had no traffic. The counts of a column that lacks a node are too low. So they
+//! can show that something has more traffic than at the other time, but not that it has less.
 
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    mem,
     sync::Arc,
     thread,
 };
@@ -131,8 +133,8 @@ pub(crate) async fn comparison(
     let (mut changes, fanout) = (Vec::new(), who_answers(context, query.matrix.to_unix_ms).await);
     // One after the other, because each needs much memory.
     if may_see_keys && series == Series::Writes {
-        let (pair, _memory) = read(context, history, &query, Counted::Keys).await?;
-        changes.extend(task::spawn_blocking(move || pair.changes_of_keys()).await);
+        let (mut pair, _memory) = read(context, history, &query, Counted::Keys).await?;
+        changes.extend(task::spawn_blocking(move || pair.certain(Pair::changes_of_keys)).await);
     }
     if matches!(series, Series::Reads | Series::Writes) {
         let (pair, _memory) = read(context, history, &query, Counted::Commands).await?;
@@ -140,7 +142,7 @@ pub(crate) async fn comparison(
         changes.extend(task::spawn_blocking(move || pair.changes_of_tables(series, members)).await);
     }
     let (pair, [memory, _more_memory]) = read(context, history, &query, series.into()).await?;
-    let pair = Pair { coverage: pair.coverage(context, &query, &fanout), fanout, ..pair };
+    let mut pair = Pair { coverage: pair.coverage(context, &query, &fanout), fanout, ..pair };
     let (_core, another) = (context.snapshot.limits.core().await, context.snapshot.limits.free_core());
     let threads = 1 + usize::from(another.is_some());
     let json = task::spawn_blocking(move || pair.encode(&query.matrix, changes, threads));
@@ -164,7 +166,10 @@ async fn read(
     let limit = rows.min(rows_before);
     let answers = history.run(move |store| answers(store, [now, before], limit)).await?;
     let shift_ms = query.shift_ms;
-    Ok((task::spawn_blocking(move || Pair::new(answers, counted, shift_ms)).await, [memory, more_memory]))
+    Ok((
+        task::spawn_blocking(move || Pair::new(answers.map(Answer::only_requests), counted, shift_ms)).await,
+        [memory, more_memory],
+    ))
 }
 
 /// Reads both times. A row can be one of the hottest at one of them only. It is read at the other one, too.
@@ -199,12 +204,17 @@ struct Pair {
     shift_ms: i64,
     rows: Vec<PairRow>,
     /// The columns of each table that are compared.
-    columns: [Vec<usize>; 2],
+    columns: Columns,
+    /// For each table, the columns of both in which that one lacks no node.
+    with_whole: [Columns; 2],
     /// The nodes that are in each table.
     coverage: [Coverage; 2],
     /// The nodes that answer now.
     fanout: FanoutBlock,
 }
+
+/// Places in both tables.
+type Columns = [Vec<usize>; 2];
 
 struct PairRow {
     meta: Arc<RowMeta>,
@@ -247,11 +257,7 @@ impl Pair {
         {
             both.pop();
         }
-        // The keys of short windows are recorded only now and then, which need not be at the same minute.
-        let columns = match counted {
-            Counted::Keys => [now, before].map(|table| (0..table.ends.len()).collect()),
-            _ => both.into_iter().unzip::<_, _, Vec<_>, Vec<_>>().into(),
-        };
+        let (columns, with_whole) = comparable(&answers, counted, &both);
         let mut rows: Vec<PairRow> = Vec::new();
         let mut known: HashMap<&str, usize> = HashMap::new();
         for (side, table) in [now, before].into_iter().enumerate() {
@@ -264,11 +270,35 @@ impl Pair {
             }
         }
         let (coverage, fanout) = (Default::default(), Answers::<()>::nobody().into_block());
-        let pair = Self { step_ms, shift_ms, rows: Vec::new(), columns, answers, coverage, fanout };
+        let mut pair =
+            Self { step_ms, shift_ms, rows, columns: Columns::default(), with_whole, answers, coverage, fanout };
+        pair.compare(columns);
+        pair
+    }
+
+    /// Compares these columns from now on. Returns those before.
+    fn compare(&mut self, columns: Columns) -> Columns {
+        let (before, mut rows) = (mem::replace(&mut self.columns, columns), mem::take(&mut self.rows));
         for row in &mut rows {
-            row.rates = pair.rates([0, 1].map(|side| pair.counts(row, side)));
+            row.rates = self.rates([0, 1].map(|side| self.counts(row, side)));
         }
-        Self { rows, ..pair }
+        self.rows = rows;
+        before
+    }
+
+    /// The changes that `find` tells, as far as no missing node can be their reason.
+    fn certain(&mut self, find: impl Fn(&Self) -> Vec<Ranked>) -> Vec<Ranked> {
+        if self.with_whole.iter().all(|columns| *columns == self.columns) {
+            return find(self);
+        }
+        let mut changes = Vec::new();
+        for side in [0, 1] {
+            let usual = self.compare(self.with_whole[side].clone());
+            let has_less = |(_, change): &Ranked| (change.rate < change.rate_before) == (side == 0);
+            changes.extend(find(self).into_iter().filter(has_less));
+            self.compare(usual);
+        }
+        changes
     }
 
     /// The nodes at both times. `fanout` has those that answer now.
@@ -400,8 +430,7 @@ impl Pair {
 
     /// The metrics of nodes tell how often clients asked for each table. `members` says how many nodes there were at each time.
     fn changes_of_tables(mut self, series: Series, members: [usize; 2]) -> Vec<Ranked> {
-        let commands =
-            self.answers.each_mut().map(|answer| Commands::new(std::mem::take(&mut answer.table), self.step_ms));
+        let commands = self.answers.each_mut().map(|answer| Commands::new(mem::take(&mut answer.table), self.step_ms));
         // Only the leader counts the requests to a table, and it can be any node that did not tell its requests.
         let nodes = commands.each_ref().map(Commands::column_nodes);
         let has_all = |side: usize, column: usize| nodes[side][column] as usize >= members[side];
@@ -427,7 +456,8 @@ impl Pair {
 
     /// The matrix of now, and what changed: the ranges, and these `changes`. Each row also has its counts before. The rows are
     /// encoded by so many threads. The answer is all parts, one after the other.
-    fn encode(&self, query: &MatrixQuery, mut changes: Vec<Ranked>, threads: usize) -> Vec<Vec<u8>> {
+    fn encode(&mut self, query: &MatrixQuery, mut changes: Vec<Ranked>, threads: usize) -> Vec<Vec<u8>> {
+        changes.extend(self.certain(|pair| pair.changes_of_ranges(query.series)));
         let [now, before] = &self.answers;
         let (ends, columns) = (&now.table.ends, now.table.ends.len());
         let frame = Frame {
@@ -445,7 +475,12 @@ impl Pair {
         };
         let (no_counts, no_marks, no_notes) = (vec![0; columns], vec![0; columns], [Note::default()]);
         let no_counts_before = vec![0; before.table.ends.len()];
-        let place = |end: &i64| before.table.ends.binary_search(&(end - self.shift_ms)).ok();
+        let is_partial = |place: &usize| {
+            let [some, whole] = &self.with_whole;
+            some[1].binary_search(place).is_ok() && whole[1].binary_search(place).is_err()
+        };
+        let place =
+            |end: &i64| before.table.ends.binary_search(&(end - self.shift_ms)).ok().filter(|at| !is_partial(at));
         let places: Vec<Option<usize>> = ends.iter().map(place).collect();
         // Columns that are neighbours at both times are written together, which is much faster.
         let is_next = |a: &Option<usize>, b: &Option<usize>| a.is_some_and(|place| *b == Some(place + 1));
@@ -473,7 +508,6 @@ impl Pair {
             for (rows, part) in rows.into_iter().zip(&mut parts) {
                 scope.spawn(move || *part = encode(rows));
             }
-            changes.extend(self.changes_of_ranges(query.series));
         });
         let [rate, rate_before] = self.total().map(|rate| Some(rate).filter(|_| self.is_known()));
         let more = [
@@ -489,6 +523,53 @@ impl Pair {
         Frame { extras: Extras { more: &more, ..frame.extras }, ..frame }.end(&mut end);
         [start.0].into_iter().chain(parts).chain([end.0]).collect()
     }
+}
+
+/// The columns in which both tables have the same nodes, and [`Pair::with_whole`]. `both` are those that are recorded at both times.
+///
+/// A node that is missing at both times does not count, because it can be down for weeks.
+fn comparable(answers: &[Answer; 2], counted: Counted, both: &[(usize, usize)]) -> (Columns, [Columns; 2]) {
+    let missing = missing_nodes(answers);
+    let is_whole = |side: usize, (now, before): (usize, usize)| {
+        let at = [&missing[0][now], &missing[1][before]];
+        counted == Counted::Commands || at[side].is_subset(at[1 - side])
+    };
+    if counted != Counted::Keys {
+        let only = |sides: &[usize]| -> Columns {
+            let whole = both.iter().copied().filter(|pair| sides.iter().all(|side| is_whole(*side, *pair)));
+            whole.unzip::<_, _, Vec<_>, Vec<_>>().into()
+        };
+        return (only(&[0, 1]), [only(&[0]), only(&[1])]);
+    }
+    // The keys of short windows are recorded only now and then, which need not be at the same minute.
+    let all: Columns = missing.each_ref().map(|columns| (0..columns.len()).collect());
+    let [now, before] = [0, 1].map(|side| {
+        let is_always_missing = |node: &u32| missing[1 - side].iter().all(|nodes| nodes.contains(node));
+        all[side]
+            .iter()
+            .copied()
+            .filter(|column| missing[side][*column].iter().all(is_always_missing))
+            .collect::<Vec<_>>()
+    });
+    let [all_now, all_before] = all;
+    ([now.clone(), before.clone()], [[now, all_before], [all_now, before]])
+}
+
+/// The members that are not complete in each column of both tables.
+fn missing_nodes(answers: &[Answer; 2]) -> [Vec<BTreeSet<u32>>; 2] {
+    let roster = &answers[0].roster;
+    let seen = answers.iter().flat_map(|answer| answer.table.nodes.iter().flatten()).copied();
+    let with_id = roster.nodes().map(|(number, _)| number).filter(|number| roster.membership(*number).is_some());
+    let nodes: Vec<_> =
+        seen.chain(with_id).collect::<BTreeSet<_>>().into_iter().map(|node| (node, roster.membership(node))).collect();
+    answers.each_ref().map(|Answer { table, .. }| {
+        let missing = |(end, complete): (&i64, &Vec<u32>)| {
+            let members =
+                nodes.iter().filter(|(_, is_member)| is_member.as_ref().is_none_or(|is_member| is_member(*end)));
+            members.map(|(node, _)| *node).filter(|node| !complete.contains(node)).collect()
+        };
+        table.ends.iter().zip(&table.nodes).map(missing).collect()
+    })
 }
 
 /// A change, and its part of all traffic.
@@ -512,7 +593,8 @@ impl Whole {
         let share = difference / self.total[0].max(self.total[1]);
         // A few requests more or less are chance, and each can write twelve stored keys.
         let is_chance = difference * difference * self.seconds <= 100.0 * more.value;
-        if is_chance || more.at_most || share < MIN_SHARE || more.value < MIN_FACTOR * less.value {
+        if self.seconds == 0.0 || is_chance || more.at_most || share < MIN_SHARE || more.value < MIN_FACTOR * less.value
+        {
             return None;
         }
         let kind = match (now.value < before.value, less.value > 0.0) {
@@ -653,7 +735,7 @@ mod tests {
             let rows = vec![(route(4, "a", "c"), split), (route(5, "c", "m"), 600), (route(2, "m", "t"), 1200)];
             add(&history, Counted::Writes, (1, minute), rows);
         }
-        let pair = compare(&history, Counted::Writes);
+        let mut pair = compare(&history, Counted::Writes);
         assert_eq!(
             summaries(pair.changes_of_ranges(Series::Writes)),
             ["a … m: 30/s, before 10/s", "from t on: nothing, before 1/s"]
@@ -717,7 +799,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let history = History::open(folder.path(), None).unwrap();
         add(&history, Counted::Writes, (1, 1), vec![(route(1, "a", "m"), 600)]);
-        let pair = compare(&history, Counted::Writes);
+        let mut pair = compare(&history, Counted::Writes);
         assert!(pair.changes_of_ranges(Series::Writes).is_empty());
         let json: Value =
             serde_json::from_slice(&pair.encode(&MatrixQuery::default(), Vec::new(), 2).concat()).unwrap();
@@ -749,7 +831,7 @@ mod tests {
                 .len()
         };
         let compare = || {
-            let pair = Pair::new(answers(&mut history.store(), wanted, MAX_ROWS).unwrap(), Counted::Writes, DAY_MS);
+            let mut pair = Pair::new(answers(&mut history.store(), wanted, MAX_ROWS).unwrap(), Counted::Writes, DAY_MS);
             pair.encode(&query.matrix, Vec::new(), 2).iter().map(Vec::len).sum()
         };
         // On a busy machine, the fastest run says most.

@@ -7,12 +7,28 @@
 //! {"incident": 1, "cluster": {"node_id": "n1"}, "findings": {"findings": []}, "commands": null, "notes": null, "keys": null, "matrices": [{"series": "reads"}]}
 //! ```
 
-use std::{collections::HashSet, mem};
+use std::{
+    collections::HashSet,
+    fmt,
+    fs::File,
+    io::{BufReader, Read},
+};
 
-use serde::Deserialize;
+use bytesize::ByteSize;
+use pco::{
+    ChunkConfig,
+    standalone::{simple_compress, simple_decompress},
+};
+use serde::{
+    Deserialize, Deserializer,
+    de::{self, IgnoredAny, MapAccess, Visitor},
+};
 use serde_json::{Value, value::RawValue};
 
-use crate::matrix::{Cells, Extras, Frame, MatrixQuery, RowMeta, Series, Table, TableBuilder, to_notes};
+use crate::matrix::{Cells, Extras, Frame, MatrixQuery, Note, RowMeta, Series, TableBuilder, keep_hottest, to_notes};
+
+/// The largest file that is read, bytes. Five matrices of 1,024 rows and 4,320 columns have 1.5 GB if every number has 20 digits.
+const MAX_SIZE: u64 = 16 << 30;
 
 /// The version of the format. A change that this version can't read gets another number.
 const VERSION: u32 = 1;
@@ -32,7 +48,7 @@ pub(crate) const MATRICES: &str = ",\"matrices\":[";
 pub(crate) const END: &str = "]}";
 
 /// A file that was read. It answers like a daemon.
-#[derive(Deserialize)]
+#[derive(Default)]
 pub(crate) struct Incident {
     /// The answer about the cluster. `None` if the file has none.
     pub(crate) cluster: Option<Box<RawValue>>,
@@ -43,9 +59,7 @@ pub(crate) struct Incident {
     /// What people noted. `None` if the file does not say it.
     pub(crate) notes: Option<Box<RawValue>>,
     /// The hot keys. `None` if who saved the file could not see them, or if they were not recorded.
-    #[serde(skip)]
     keys: Option<Saved>,
-    #[serde(skip)]
     matrices: Vec<Saved>,
 }
 
@@ -58,42 +72,24 @@ pub(crate) enum InvalidIncident {
     Newer(u32),
     #[error("damaged: the matrix of {0}: {1}")]
     Damaged(Series, String),
+    #[error("larger than {}, the most that a saved incident can have", ByteSize(MAX_SIZE))]
+    TooLarge,
 }
 
-/// Another version can have other fields, so this is read first.
+/// The daemon's answer for one series.
 #[derive(Deserialize)]
-struct Version {
-    incident: u32,
-}
-
-/// What is checked after it was read.
-#[derive(Deserialize)]
-struct Matrices<'a> {
-    #[serde(borrow)]
-    keys: Option<&'a RawValue>,
-    #[serde(borrow)]
-    matrices: Vec<&'a RawValue>,
-}
-
-/// The saved matrix of one series.
 struct Saved {
-    answer: Answer,
-    table: Table,
-}
-
-/// The daemon's answer.
-#[derive(Deserialize)]
-struct Answer {
     series: Series,
     generated_at: String,
     step_ms: Option<i64>,
     column_unix_ms: Vec<i64>,
     column_nodes: Vec<u32>,
-    rows: Vec<Row>,
+    rows: Vec<PackedRow>,
     rows_dropped: usize,
     fanout: Box<RawValue>,
     /// `None` if the daemon had no history, or was older.
     coverage: Option<Box<RawValue>>,
+    stored_writes_until_unix_ms: Option<i64>,
 }
 
 #[derive(Deserialize)]
@@ -106,22 +102,94 @@ struct Row {
     conflicts: Option<Vec<bool>>,
 }
 
-impl Incident {
-    /// Reads a file, and checks it completely.
-    pub(crate) fn decode(file: &[u8]) -> Result<Self, InvalidIncident> {
-        let Version { incident } = serde_json::from_slice(file)?;
-        if incident > VERSION {
-            return Err(InvalidIncident::Newer(incident));
+/// A row is compressed as soon as it is read, so a file needs a fraction of its size in memory.
+#[derive(Deserialize)]
+#[serde(try_from = "Row")]
+struct PackedRow {
+    meta: RowMeta,
+    /// `None` if its lists are not equally long.
+    columns: Option<usize>,
+    values: Vec<u8>,
+    marks: Vec<u8>,
+    notes: Vec<Note>,
+}
+
+impl TryFrom<Row> for PackedRow {
+    type Error = pco::errors::PcoError;
+
+    fn try_from(Row { meta, values, raft_group_ids, leader_terms, conflicts }: Row) -> Result<Self, Self::Error> {
+        let length = values.len();
+        let [groups, terms] = [raft_group_ids, leader_terms].map(|ids| ids.unwrap_or_else(|| vec![0; length]));
+        let is_whole = [groups.len(), terms.len(), conflicts.as_ref().map_or(length, Vec::len)] == [length; 3];
+        let (marks, notes) =
+            if is_whole { to_notes(&groups, &terms, conflicts.as_deref()) } else { Default::default() };
+        // Higher levels take several times as long, and save little.
+        let quick = ChunkConfig::default().with_compression_level(2);
+        let (values, marks) = (simple_compress(&values, &quick)?, simple_compress(&marks, &quick)?);
+        Ok(Self { meta, columns: is_whole.then_some(length), values, marks, notes })
+    }
+}
+
+/// Reads the fields of a file in any order, because programs such as `jq` can sort them.
+struct Fields<'a> {
+    version: &'a mut Option<u32>,
+}
+
+impl<'de> Visitor<'de> for Fields<'_> {
+    type Value = Incident;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a file that begins with {\"incident\":")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Incident, A::Error> {
+        let (mut incident, mut matrices, mut is_first) = (Incident::default(), None, true);
+        while let Some(field) = map.next_key::<String>()? {
+            match &*field {
+                "incident" => *self.version = Some(map.next_value()?),
+                "cluster" => incident.cluster = map.next_value()?,
+                "findings" => incident.findings = map.next_value()?,
+                "commands" => incident.commands = map.next_value()?,
+                "notes" => incident.notes = map.next_value()?,
+                "keys" => incident.keys = map.next_value()?,
+                "matrices" => matrices = Some(map.next_value()?),
+                _ if is_first => break,
+                _ => drop(map.next_value::<IgnoredAny>()?),
+            }
+            // Another version can have other fields.
+            if *self.version > Some(VERSION) {
+                break;
+            }
+            is_first = false;
         }
-        let Matrices { keys, matrices } = serde_json::from_slice(file)?;
-        let matrices = matrices.into_iter().map(Saved::decode).collect::<Result<_, _>>()?;
-        let keys = keys.map(Saved::decode).transpose()?;
-        Ok(Self { keys, matrices, ..serde_json::from_slice(file)? })
+        self.version.ok_or_else(|| de::Error::missing_field("incident"))?;
+        Ok(Incident { matrices: matrices.ok_or_else(|| de::Error::missing_field("matrices"))?, ..incident })
+    }
+}
+
+impl Incident {
+    /// Reads a file as a stream, and checks it completely. One of another kind is refused after its first bytes.
+    pub(crate) fn read(file: &File) -> Result<Self, InvalidIncident> {
+        if file.metadata().is_ok_and(|file| file.len() > MAX_SIZE) {
+            return Err(InvalidIncident::TooLarge);
+        }
+        let (mut json, mut version) =
+            (serde_json::Deserializer::from_reader(BufReader::new(file.take(MAX_SIZE))), None);
+        let read = json.deserialize_map(Fields { version: &mut version });
+        if let Some(newer) = version.filter(|version| *version > VERSION) {
+            return Err(InvalidIncident::Newer(newer));
+        }
+        let incident = read?;
+        json.end()?;
+        for saved in incident.matrices.iter().chain(&incident.keys) {
+            saved.check().map_err(|message| InvalidIncident::Damaged(saved.series, message))?;
+        }
+        Ok(incident)
     }
 
     /// The end of the first and of the last window, Unix milliseconds. `None` if there are no windows.
     pub(crate) fn times(&self) -> Option<(i64, i64)> {
-        let times = || self.matrices.iter().flat_map(|saved| &saved.table.ends).copied();
+        let times = || self.matrices.iter().flat_map(|saved| &saved.column_unix_ms).copied();
         times().min().zip(times().max())
     }
 
@@ -130,61 +198,54 @@ impl Incident {
         if query.by_key {
             return self.keys.as_ref().map(|saved| saved.encode(query));
         }
-        self.matrices.iter().find(|saved| saved.answer.series == query.series).map(|saved| saved.encode(query))
+        self.matrices.iter().find(|saved| saved.series == query.series).map(|saved| saved.encode(query))
     }
 }
 
 impl Saved {
-    fn decode(json: &RawValue) -> Result<Self, InvalidIncident> {
-        let mut answer: Answer = serde_json::from_str(json.get())?;
-        let series = answer.series;
-        let damaged = |message: String| InvalidIncident::Damaged(series, message);
-        let columns = answer.column_unix_ms.len();
-        if !answer.column_unix_ms.is_sorted_by(|a, b| a < b) {
-            return Err(damaged("column_unix_ms: not ascending".to_owned()));
+    fn check(&self) -> Result<(), String> {
+        let columns = self.column_unix_ms.len();
+        if !self.column_unix_ms.is_sorted_by(|a, b| a < b) {
+            return Err("column_unix_ms: not ascending".to_owned());
         }
-        let wrong_length = || damaged(format!("a list does not have {columns} entries, one for each column"));
-        if answer.column_nodes.len() != columns {
-            return Err(wrong_length());
+        if self.column_nodes.len() != columns || self.rows.iter().any(|row| row.columns != Some(columns)) {
+            return Err(format!("a list does not have {columns} entries, one for each column"));
         }
-        let mut table = TableBuilder::new(mem::take(&mut answer.column_unix_ms), Vec::new());
         let mut known = HashSet::new();
-        for Row { meta, values, raft_group_ids, leader_terms, conflicts } in mem::take(&mut answer.rows) {
-            let [groups, terms] = [raft_group_ids, leader_terms].map(|ids| ids.unwrap_or_else(|| vec![0; columns]));
-            let lengths = [values.len(), groups.len(), terms.len(), conflicts.as_ref().map_or(columns, Vec::len)];
-            if lengths != [columns; 4] {
-                return Err(wrong_length());
-            }
-            if meta.bucket_id.is_empty() || !known.insert(meta.bucket_id.clone()) {
-                return Err(damaged(format!("the bucket_id \"{}\" is missing or not unique", meta.bucket_id)));
-            }
-            let (marks, notes) = to_notes(&groups, &terms, conflicts.as_deref());
-            table.push(Cells { meta: &meta, values: &values, marks: &marks, notes: &notes });
-        }
-        let table = table.finish();
-        Ok(Self { answer, table })
+        let wrong = self.rows.iter().map(|row| &row.meta.bucket_id).find(|id| id.is_empty() || !known.insert(*id));
+        wrong.map_or(Ok(()), |id| Err(format!("the bucket_id \"{id}\" is missing or not unique")))
     }
 
     fn encode(&self, query: &MatrixQuery) -> Vec<u8> {
-        let Answer { series, generated_at, step_ms, column_nodes, rows_dropped, fanout, coverage, .. } = &self.answer;
-        let from = query.from_unix_ms.map_or(0, |from| self.table.ends.partition_point(|end| *end < from));
-        let to = query.to_unix_ms.map_or(self.table.ends.len(), |to| self.table.ends.partition_point(|end| *end < to));
-        let columns = from..to.max(from);
-        let coverage = coverage.as_ref().map_or_else(String::new, |coverage| format!(",\"coverage\":{coverage}"));
-        let extras = Extras {
-            generated_at,
-            identity: query.identity,
-            fanout: fanout.get().as_bytes(),
-            more: &(coverage + if query.by_key { ",\"approximate\":true" } else { "" }),
-        };
+        let Self { series, generated_at, step_ms, column_unix_ms: ends, column_nodes, rows, fanout, coverage, .. } =
+            self;
+        let from = query.from_unix_ms.map_or(0, |from| ends.partition_point(|end| *end < from));
+        let columns = from..query.to_unix_ms.map_or(ends.len(), |to| ends.partition_point(|end| *end < to)).max(from);
+        let values = |row: &PackedRow| simple_decompress::<u64>(&row.values).unwrap_or_default();
+        let sum =
+            |row: usize| values(&rows[row]).iter().take(columns.end).skip(from).map(|count| u128::from(*count)).sum();
+        let kept = keep_hottest(&rows.iter().map(|row| &row.meta).collect::<Vec<_>>(), query.rows, sum);
+        let mut table = TableBuilder::new(ends[columns.clone()].to_vec(), Vec::new());
+        for row in kept.iter().map(|row| &rows[*row]) {
+            let (values, marks) = (values(row), simple_decompress::<u32>(&row.marks).unwrap_or_default());
+            if let (Some(values), Some(marks)) = (values.get(columns.clone()), marks.get(columns.clone())) {
+                table.push(Cells { meta: &row.meta, values, marks, notes: &row.notes });
+            }
+        }
+        let more = [
+            coverage.as_ref().map(|coverage| format!(",\"coverage\":{coverage}")),
+            query.by_key.then(|| ",\"approximate\":true".to_owned()),
+            self.stored_writes_until_unix_ms.map(|until| format!(",\"stored_writes_until_unix_ms\":{until}")),
+        ];
+        let more = &more.into_iter().flatten().collect::<String>();
         let frame = Frame {
             series: *series,
-            column_unix_ms: &self.table.ends[columns.clone()],
+            column_unix_ms: &ends[columns.clone()],
             column_nodes: column_nodes[columns.clone()].to_vec(),
             step_ms: *step_ms,
-            rows_dropped: *rows_dropped,
-            extras,
+            rows_dropped: self.rows_dropped + (rows.len() - kept.len()),
+            extras: Extras { generated_at, identity: query.identity, fanout: fanout.get().as_bytes(), more },
         };
-        self.table.encode(columns, query.rows, frame)
+        table.finish().encode(0..columns.len(), query.rows, frame)
     }
 }

@@ -76,6 +76,11 @@ pub(crate) fn date(unix_ms: i64) -> String {
         .map_or_else(|_| "????-??-??".to_owned(), |time| time.strftime("%Y-%m-%d").to_string())
 }
 
+/// A Unix time as `YYYY-MM-DD HH:MM UTC`.
+pub(crate) fn moment(unix_ms: i64) -> String {
+    Timestamp::from_millisecond(unix_ms).unwrap_or_default().strftime("%Y-%m-%d %H:%M UTC").to_string()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

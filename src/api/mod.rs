@@ -28,10 +28,10 @@ pub(crate) use export::{EXPORT_PATH, show_saved};
 
 use crate::{
     compare::COMPARE_PATH,
-    daemon::{Access, Active},
-    nodes::{ASKED_FOR_HEADER, AskedFor, Credentials, GUARD_HEADER, Guard},
+    daemon::{Access, Active, UserKeys},
+    nodes::{ASKED_FOR_HEADER, AskedFor, Credentials, GUARD_HEADER, Guard, READY_PATH},
     query::{CELL_PATH, COMMANDS_PATH, FINDINGS_PATH},
-    questions::{CLUSTER_PATH, COUNTERS_PATH, HOT_KEYS_PATH, MATRIX_PATH, selected_nodes},
+    questions::{CLUSTER_PATH, COUNTERS_PATH, HOT_KEYS_PATH, MATRIX_PATH, MatrixQuery, selected_nodes},
     replication::HISTORY_PATH,
     replication::NOTES_PATH,
     report::REPORT_PATH,
@@ -47,7 +47,6 @@ const ASSET_ROUTE: &str = "/admin/keyviz/assets/:asset";
 const CONFIG_PATH: &str = "/admin/api/v1/keyviz/config";
 const OPENAPI_PATH: &str = "/admin/api/v1/keyviz/openapi.json";
 const HEALTH_PATH: &str = "/admin/healthz";
-const READY_PATH: &str = "/admin/readyz";
 const METRICS_PATH: &str = "/metrics";
 /// Signs in. The path is the same as on a node.
 pub(crate) const LOGIN_PATH: &str = "/admin/api/v1/auth/login";
@@ -169,6 +168,16 @@ where
 const RECORDED_ROUTES: [&str; 8] =
     [MATRIX_PATH, CELL_PATH, HOT_KEYS_PATH, EXPORT_PATH, FINDINGS_PATH, COMMANDS_PATH, COMPARE_PATH, REPORT_PATH];
 
+/// Whether the answer to one of [`RECORDED_ROUTES`] has user keys.
+fn user_keys(path: &str, query: &str) -> UserKeys {
+    match path {
+        HOT_KEYS_PATH => UserKeys::Always,
+        MATRIX_PATH if MatrixQuery::parse(query).is_ok_and(|query| query.by_key) => UserKeys::Always,
+        MATRIX_PATH | CELL_PATH | COMMANDS_PATH => UserKeys::Never,
+        _ => UserKeys::IfAllowed,
+    }
+}
+
 /// The address of the daemon that gave an answer, if it is not this one.
 const ANSWERED_BY_HEADER: &str = "X-Keyviz-Answered-By";
 
@@ -182,7 +191,7 @@ where
         let (path, query) = (url.path(), url.query().unwrap_or_default());
         if RECORDED_ROUTES.contains(&path)
             && selected_nodes(query).is_empty()
-            && let Some((daemon, answer)) = access.ask_recorder(path, query).await
+            && let Some((daemon, answer)) = access.ask_recorder((path, query), user_keys(path, query)).await
         {
             let mut response = passed_on(answer);
             response.insert_header(ANSWERED_BY_HEADER, daemon);
@@ -215,9 +224,8 @@ fn passed_on(mut answer: tide::http::Response) -> Response {
 
 /// What the caller of `request` may see. Fails if `auth.mode` requires a session and the request has no valid one.
 fn access(request: &Request<State>) -> Result<Access, ApiError> {
-    let asked_for = request
-        .header(ASKED_FOR_HEADER)
-        .map(|value| if value.as_str() == AskedFor::Daemon.as_str() { AskedFor::Daemon } else { AskedFor::Caller });
+    let asked_for =
+        request.header(ASKED_FOR_HEADER).map(|value| AskedFor::parse(value.as_str()).unwrap_or(AskedFor::Caller));
     Ok(Access::new(Arc::clone(request.state()), active(request), session(request), guard(request)?, asked_for)?)
 }
 

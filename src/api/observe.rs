@@ -15,7 +15,7 @@ use super::{
 use crate::{
     daemon::{Access, Active, SETTINGS_HEADER},
     metrics::Format,
-    replication::RECORDED_HEADER,
+    replication::{HISTORY_HEADER, RECORDED_HEADER},
 };
 
 /// `/admin/healthz`: the process is alive.
@@ -32,6 +32,9 @@ pub(super) async fn ready(request: Request<State>) -> tide::Result {
     let mut response = text(StatusCode::Ok, "ok\n");
     if let Some(recorded_ms) = request.state().recorded_ms(request.url().query().unwrap_or_default()) {
         response.insert_header(RECORDED_HEADER, recorded_ms.to_string());
+    }
+    if request.state().has_history_for(request.url().query().unwrap_or_default()) {
+        response.insert_header(HISTORY_HEADER, "1");
     }
     if let Some(settings) = request.state().shared_settings(request.url().query().unwrap_or_default()) {
         response.insert_header(SETTINGS_HEADER, settings);

@@ -1,6 +1,6 @@
 //! `/admin/api/v1/keyviz/report`: the story of a finding, as a text for people.
 
-use tide::{Response, StatusCode, http::Method};
+use tide::{Response, StatusCode};
 
 use super::{
     error::ApiError,
@@ -11,6 +11,7 @@ use crate::{
     daemon::Access,
     history::{Notes, UserNote},
     query::FindingsQuery,
+    replication::GET,
     report::{self, ReportQuery},
 };
 
@@ -52,9 +53,9 @@ pub(super) async fn report(access: Access, text: String) -> Result<Response, Api
     Ok(response)
 }
 
-/// What people noted. `None` if the daemon that keeps the notes does not tell.
+/// What people noted. `None` if the daemons that keep the notes do not tell.
 async fn all_notes(access: &Access) -> Option<Vec<UserNote>> {
-    let asked = access.ask_for_notes((Method::Get, Vec::new()), "").await.ok()?;
+    let asked = access.ask_for_notes(GET, "").await.ok()?;
     let Notes { notes, .. } = match asked {
         Some(mut answer) => answer.body_json().await.ok()?,
         None => notes(access, FindingsQuery::default()).await.ok()?,

@@ -3,7 +3,7 @@
 
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
-use clap::{Args, Parser, Subcommand, ValueEnum, ValueHint};
+use clap::{ArgGroup, Args, Parser, Subcommand, ValueEnum, ValueHint};
 
 use super::time::Moment;
 use crate::matrix::Series;
@@ -104,7 +104,7 @@ pub(super) enum Command {
     /// Ask each node once, and print who answers, how fast, and what is wrong
     Peers(PeersArgs),
     /// Tell the daemon to read its file again, and print what changed or why it refused the file
-    Reload(ControlArgs),
+    Reload(ReloadArgs),
     /// Check the daemon and its nodes now, and print what is wrong; exits with 0 only if all is well
     Status(ControlArgs),
 }
@@ -263,16 +263,19 @@ pub(super) struct TopArgs {
 }
 
 #[derive(Debug, Args)]
-#[command(after_help = NOTE_EXAMPLES)]
+#[command(after_help = NOTE_EXAMPLES, group = ArgGroup::new("words").multiple(true))]
 pub(super) struct NoteArgs {
     /// What you did, in a few words
-    #[arg(value_name = "TEXT")]
+    #[arg(value_name = "TEXT", group = "words")]
     pub(super) text: Vec<String>,
+    /// A text that looks like a command, such as list
+    #[arg(value_name = "TEXT", last = true, group = "words")]
+    pub(super) literal: Vec<String>,
     /// When: 15m (ago), 15:02 or "2026-11-23 03:00" (UTC), or a Unix time [default: now]
-    #[arg(long, value_name = "TIME", requires = "text")]
+    #[arg(long, value_name = "TIME", requires = "words")]
     pub(super) at: Option<Moment>,
-    /// Delete the note with this number in the list
-    #[arg(long, value_name = "ID", conflicts_with = "text")]
+    /// Delete the note with this id in the list
+    #[arg(long, value_name = "ID", conflicts_with = "words")]
     pub(super) delete: Option<i64>,
     #[command(flatten)]
     pub(super) daemon: DaemonArgs,
@@ -308,7 +311,7 @@ pub(super) struct ExportArgs {
     #[arg(long, value_name = "TIME")]
     pub(super) to: Option<Moment>,
     /// json: one file, which keyviz-fanout open shows; parquet: a file for each series and each day (UTC) that is over and has
-    /// no file yet, so it can run every night
+    /// no complete file yet, so it can run every night
     #[arg(long, value_name = "FORMAT", value_enum, hide_possible_values = true, default_value_t = ExportFormat::Json)]
     pub(super) format: ExportFormat,
     #[command(flatten)]
@@ -347,6 +350,15 @@ pub(super) struct PeersArgs {
     pub(super) url: Option<String>,
     #[command(flatten)]
     pub(super) session: SessionArgs,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct ReloadArgs {
+    #[command(flatten)]
+    pub(super) control: ControlArgs,
+    /// Delete at once what a lowered history.keep cuts off, instead of a day later
+    #[arg(long)]
+    pub(super) delete_now: bool,
 }
 
 #[derive(Debug, Args)]

@@ -1,9 +1,7 @@
 //! The commands that ask a daemon, or its nodes, and print the answer.
 
 use std::{
-    collections::BTreeSet,
     ffi::OsString,
-    fs,
     io::{self, BufWriter, IsTerminal, Write},
     path::Path,
     sync::Arc,
@@ -20,21 +18,18 @@ use url::form_urlencoded;
 
 use super::{
     CommandError, FAILED, Result, USAGE,
-    args::{ControlArgs, DaemonArgs, ExportArgs, ExportFormat, FindingsArgs, Format, PeersArgs, QueryArgs},
+    args::{ControlArgs, DaemonArgs, FindingsArgs, Format, PeersArgs, QueryArgs, ReloadArgs},
     client::{Client, ConfigFile, ask_control, wait_for},
     compare::compare,
-    days, environment, failed, misused, print_lines, print_message,
-    run::times,
+    environment, failed, misused, print_lines, print_message,
     session::Session,
     time,
     view::{self, Answer, Leaders, Report, Status, text},
 };
 use crate::{
-    api::EXPORT_PATH,
     config::{AuthMode, Opened, open_alone},
     daemon::control::Command,
     findings::Finding,
-    incident::Incident,
     matrix::Series,
     nodes::{Caller, Context, Credentials, FanoutBlock, NodeReport, Nodes, Reason, Warning},
     query::{Coverage, FINDINGS_PATH, FindingsAnswer},
@@ -166,31 +161,6 @@ pub(super) fn width(other: u16) -> u16 {
     terminal_size().map_or(other, |(Width(width), _)| width)
 }
 
-/// `keyviz-fanout export`
-pub(super) fn export(args: &ExportArgs, config: Option<&Path>) -> Result {
-    if args.format == ExportFormat::Parquet {
-        return days::export(args, &Client::new(&args.daemon, Role::ReadOnly, config)?);
-    }
-    // With hot keys, the file also has the culprit.
-    let client = Client::new(&args.daemon, Role::Full, config)?;
-    let (from_unix_ms, to_unix_ms) = time::range(args.from, args.to, Timestamp::now())?;
-    let body = client.get_ok(EXPORT_PATH, &time::query((from_unix_ms, to_unix_ms)))?;
-    let incident = Incident::decode(&body).map_err(failed)?;
-    let file = args.file.display();
-    fs::write(&args.file, &body).map_err(|error| failed(format!("can't write {file}: {error}")))?;
-    // The file has only what the nodes answered. So say if something is missing.
-    let mut warnings = BTreeSet::new();
-    for series in Series::ALL {
-        let matrix = incident.matrix(&MatrixQuery { series, ..MatrixQuery::default() }).unwrap_or_default();
-        warnings.extend(view::warnings_with(&Answer::parse(&matrix).map_err(failed)?, &Coverage::in_answer(&matrix)));
-    }
-    for warning in warnings {
-        print_message(Level::Warn, &warning);
-    }
-    writeln!(io::stdout(), "saved {} in {file}; `keyviz-fanout open` shows it", times(&incident))?;
-    Ok(0)
-}
-
 /// How far back `peers` asks. It is short, so that the nodes have little work.
 const PEERS_RANGE: Duration = Duration::from_mins(5);
 
@@ -264,8 +234,9 @@ fn print_peers(block: &FanoutBlock) -> Result {
 }
 
 /// `keyviz-fanout reload`
-pub(super) fn reload(args: &ControlArgs, config: Option<&Path>) -> Result {
-    let (answer, report): (_, Report) = ask_control(args, config, Command::Reload, Duration::from_mins(1))?;
+pub(super) fn reload(ReloadArgs { control: args, delete_now }: &ReloadArgs, config: Option<&Path>) -> Result {
+    let command = if *delete_now { Command::DeleteNow } else { Command::Reload };
+    let (answer, report): (_, Report) = ask_control(args, config, command, Duration::from_mins(1))?;
     let is_refused = report.is_failure();
     let mut text = Vec::new();
     if args.json {

@@ -2,11 +2,15 @@
 
 use std::{ffi::OsString, io, path::Path};
 
+use bytesize::ByteSize;
+use jiff::Timestamp;
 use serde_json::{Value as Json, json};
 
 use crate::{
-    config::{Loaded, NotFound, OpenError, effective_toml, host_and_port, open},
+    config::{Loaded, NotFound, OpenError, Problem, beside, effective_toml, host_and_port, open},
     daemon::Candidate,
+    history::{file_size, preview},
+    text::plural,
 };
 
 /// The file is valid.
@@ -38,7 +42,9 @@ pub fn check(
     out: &mut impl io::Write,
 ) -> io::Result<u8> {
     let (code, text, report) = match open(path, env).and_then(Candidate::build) {
-        Ok(Candidate { loaded, source, .. }) => {
+        Ok(Candidate { mut loaded, source, .. }) => {
+            let losses = source.as_ref().map(|source| losses(&loaded, &source.path)).unwrap_or_default();
+            loaded.warnings.extend(losses);
             let path = source.map(|source| source.path.to_string_lossy().into_owned()).unwrap_or_default();
             (VALID, describe(&loaded, &path, print), report(&loaded, &path, print))
         }
@@ -64,6 +70,27 @@ pub fn check(
         Format::Json => writeln!(out, "{report:#}")?,
     }
     Ok(code)
+}
+
+/// What the limits in the file at `path` delete of the history. Only those who may read the history get to know it.
+fn losses(loaded: &Loaded, path: &Path) -> Vec<Problem> {
+    let history = &loaded.config.history;
+    let Some(folder) = history.dir.as_ref().map(|dir| beside(path, dir)) else { return Vec::new() };
+    let mut losses = Vec::new();
+    // Nodes keep a day themselves, so whoever writes `3m` rarely means minutes.
+    if let minutes @ 1..60 = history.keep.as_secs() / 60
+        && history.keep.as_secs().is_multiple_of(60)
+    {
+        let message = format!("this is {}; for months, write \"{minutes}months\"", plural(minutes, "minute"));
+        losses.push(loaded.problem("history.keep", message));
+    }
+    let cut_off = preview(&folder, history.keep, Timestamp::now().as_millisecond()).ok().flatten();
+    losses.extend(cut_off.map(|cut_off| loaded.problem("history.keep", cut_off.sentences())));
+    if let Some(size) = file_size(&folder).filter(|size| *size > history.max_size) {
+        let message = format!("the history has {}, so its oldest data is deleted at once", ByteSize(size));
+        losses.push(loaded.problem("history.max_size", message));
+    }
+    losses
 }
 
 /// Says which nodes the daemon would ask: `3 peers and the local node 127.0.0.1:8080`. With `print`, the output is a

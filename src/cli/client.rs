@@ -9,6 +9,7 @@ use std::{
 
 use async_std::{future::timeout, task};
 use crossterm::terminal::is_raw_mode_enabled;
+use futures_util::AsyncReadExt;
 use log::Level;
 use rustix::process::geteuid;
 use serde::{Deserialize, de::DeserializeOwned};
@@ -127,6 +128,32 @@ impl Client {
         }
     }
 
+    /// The same for a body that may not fit into memory. `write` gets it piece by piece, and the timeout is for each of them.
+    pub(super) fn download(&self, path: &str, query: &str, mut write: impl FnMut(&[u8]) -> Result<()>) -> Result<()> {
+        let mut request = self.request(Method::Get, path);
+        request.url_mut().set_query(Some(query));
+        wait_for(&self.origin(), async {
+            let mut response = self.in_time(HyperClient.send(request)).await?;
+            if response.status() != StatusCode::Ok {
+                return Err(self.refused(response.status(), &self.in_time(response.body_bytes()).await?));
+            }
+            let mut piece = vec![0; 256 << 10];
+            loop {
+                match self.in_time(response.read(&mut piece)).await? {
+                    0 => return Ok(()),
+                    length => write(&piece[..length])?,
+                }
+            }
+        })
+    }
+
+    async fn in_time<T>(&self, step: impl Future<Output = Result<T, impl ToString>>) -> Result<T> {
+        let no_answer = |_| Err(format!("no answer in {}", humantime::format_duration(self.timeout)));
+        let result =
+            timeout(self.timeout, step).await.map_or_else(no_answer, |done| done.map_err(|error| error.to_string()));
+        result.map_err(|error| failed(format!("the request to {} failed: {error}", self.origin())))
+    }
+
     pub(super) fn request(&self, method: Method, path: &str) -> Request {
         let mut url = self.url.clone();
         url.set_path(&format!("{}{path}", prefix(self.url.path())));
@@ -145,16 +172,12 @@ impl Client {
 
     /// Sends a request. Returns the answer and its body.
     pub(super) fn send(&self, request: Request) -> Result<(Response, Vec<u8>)> {
-        let daemon = self.origin();
         let answer = async {
             let mut response = HyperClient.send(request).await?;
             let body = response.body_bytes().await?;
             Ok::<_, surf::Error>((response, body))
         };
-        let no_answer = |_| Err(format!("no answer in {}", humantime::format_duration(self.timeout)));
-        let answer = wait_for(&daemon, timeout(self.timeout, answer));
-        let answer = answer.map_or_else(no_answer, |answer| answer.map_err(|error| error.to_string()));
-        answer.map_err(|error| failed(format!("the request to {daemon} failed: {error}")))
+        wait_for(&self.origin(), self.in_time(answer))
     }
 
     /// Turns an error of the daemon into a message.

@@ -44,7 +44,8 @@ pub(super) fn compare(args: &QueryArgs, other: Moment, config: Option<&Path>) ->
     } else {
         let comparison = Comparison::parse(&body).map_err(failed)?;
         if !comparison.is_known() {
-            return Err(failed("nothing is recorded at both times, so nobody knows what has changed"));
+            let why = "nothing is recorded at both times with the same nodes, so nobody knows what has changed";
+            return Err(failed([vec![why.to_owned()], comparison.nodes()].concat().join("\n")));
         }
         comparison.render(args.format == Format::Table, picture_options(), &mut out)?;
     }

@@ -6,6 +6,8 @@ pub mod check;
 mod client;
 mod compare;
 mod days;
+mod draft;
+mod export;
 mod init;
 mod keys;
 mod logging;
@@ -79,7 +81,7 @@ pub fn main() -> ExitCode {
         Command::Login(args) => session::login(&args, config),
         Command::Query(args) => ask::query(&args, config),
         Command::Findings(args) => ask::findings(&args, config),
-        Command::Export(args) => ask::export(&args, config),
+        Command::Export(args) => export::export(&args, config),
         Command::Peers(args) => ask::peers(&args, config),
         Command::Reload(args) => ask::reload(&args, config),
         Command::Status(args) => ask::status(&args, config),

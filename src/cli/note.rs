@@ -13,7 +13,7 @@ use super::{
     Result,
     args::NoteArgs,
     client::Client,
-    failed,
+    failed, misused,
     view::text::{lines, moment},
 };
 use crate::{
@@ -24,7 +24,15 @@ use crate::{
 };
 
 pub(super) fn note(args: &NoteArgs, config: Option<&Path>) -> Result {
-    let is_list = args.text.is_empty() && args.delete.is_none();
+    if let Some(meant) = command_in(&args.text).filter(|_| args.literal.is_empty()) {
+        let text = args.text.join(" ");
+        return Err(misused(format!(
+            "note has no command {}; {meant}. To note this text: keyviz-fanout note -- {text}",
+            args.text[0]
+        )));
+    }
+    let text = [&args.text[..], &args.literal].concat();
+    let is_list = text.is_empty() && args.delete.is_none();
     let client = Client::new(&args.daemon, if is_list { Role::ReadOnly } else { Role::Full }, config)?;
     if is_list {
         let body = client.get_ok(NOTES_PATH, "")?;
@@ -38,7 +46,7 @@ pub(super) fn note(args: &NoteArgs, config: Option<&Path>) -> Result {
         request.url_mut().set_query(Some(&format!("id={id}")));
     } else {
         let unix_ms = args.at.map(|at| at.unix_ms(Timestamp::now()));
-        request.set_body(json!({ "text": args.text.join(" "), "unix_ms": unix_ms }).to_string());
+        request.set_body(json!({ "text": text.join(" "), "unix_ms": unix_ms }).to_string());
         request.insert_header("Content-Type", "application/json");
     }
     let (response, body) = client.send(request)?;
@@ -49,4 +57,24 @@ pub(super) fn note(args: &NoteArgs, config: Option<&Path>) -> Result {
         writeln!(io::stdout(), "noted at {}; `keyviz-fanout note --delete {id}` deletes it", moment(unix_ms))?;
     }
     Ok(0)
+}
+
+/// What to run instead, if these words are rather a command than a note.
+fn command_in(words: &[String]) -> Option<String> {
+    let (first, rest) = words.split_first()?;
+    let is_id = |word: &String| word.trim_start_matches('#').parse::<u64>().is_ok();
+    let meant = match (&*first.to_lowercase(), rest) {
+        ("list" | "ls" | "show" | "all" | "get", rest) if rest.iter().all(|word| is_id(word) || word == "all") => {
+            "`keyviz-fanout note` lists all notes".to_owned()
+        }
+        ("delete" | "del" | "rm" | "remove" | "clear" | "edit", rest)
+            if rest.iter().all(|word| is_id(word) || word == "all") =>
+        {
+            let id = rest.first().filter(|id| is_id(id)).map_or("ID", |id| id.trim_start_matches('#'));
+            format!("`keyviz-fanout note --delete {id}` deletes a note")
+        }
+        ("help" | "add" | "new", []) => "`keyviz-fanout note --help` says how to add a note".to_owned(),
+        _ => return None,
+    };
+    Some(meant)
 }

@@ -1,13 +1,13 @@
 //! `keyviz-fanout report`: the story of a finding, for a post-mortem.
 
 use std::{
-    fs,
     io::{self, Write},
     path::Path,
 };
 
 use jiff::Timestamp;
 use log::Level;
+use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
 use url::form_urlencoded;
 
 use super::{
@@ -15,6 +15,7 @@ use super::{
     args::ReportArgs,
     ask::{check_data, read_findings},
     client::Client,
+    draft::{Draft, not_written},
     failed, misused, print_message,
     view::text::moment,
 };
@@ -29,6 +30,10 @@ use crate::{
 
 /// Old columns are so wide, milliseconds. So the one with a time can end that much later.
 const WIDEST_MS: i64 = 600_000;
+
+/// These signs of a file's name would end a link, or mean something else in it.
+const NOT_IN_LINKS: &AsciiSet =
+    &CONTROLS.add(b'<').add(b'>').add(b'\\').add(b'%').add(b'#').add(b'?').add(b'&').add(b':');
 
 pub(super) fn report(args: &ReportArgs, config: Option<&Path>) -> Result {
     let client = Client::new(&args.daemon, Role::Full, config)?;
@@ -50,14 +55,17 @@ pub(super) fn report(args: &ReportArgs, config: Option<&Path>) -> Result {
     if picture == *path {
         return Err(misused("--output is the text, such as incident.md; the picture gets the same name with .svg"));
     }
-    let write = |path: &Path, bytes: &[u8]| {
-        fs::write(path, bytes).map_err(|error| failed(format!("can't write {}: {error}", path.display())))
-    };
-    write(&picture, &client.get_ok(REPORT_PATH, &query("svg"))?)?;
-    let name = picture.file_name().unwrap_or_default().to_string_lossy();
+    let name = percent_encode(picture.file_name().unwrap_or_default().as_encoded_bytes(), NOT_IN_LINKS);
     // The picture made of letters stays, because people copy the text without the file.
-    let link = format!("![Traffic over time](<{name}>)\n\n```text");
-    write(path, String::from_utf8_lossy(&text).replacen("```text", &link, 1).as_bytes())?;
+    let link = format!("\n![Traffic over time](<{name}>)\n\n```");
+    let text = String::from_utf8_lossy(&text).replacen("\n```", &link, 1).into_bytes();
+    let draft = |path: &Path, bytes: &[u8]| {
+        let mut draft = Draft::for_user(path).map_err(not_written(path))?;
+        draft.file.write_all(bytes).map(|()| draft).map_err(not_written(path))
+    };
+    // Neither file is replaced unless both can be written.
+    let drafts = [draft(&picture, &client.get_ok(REPORT_PATH, &query("svg"))?)?, draft(path, &text)?];
+    drafts.into_iter().try_for_each(|draft| draft.finish().map_err(not_written(path)))?;
     writeln!(io::stdout(), "saved {} and {}", path.display(), picture.display())?;
     Ok(0)
 }

@@ -3,7 +3,7 @@
 
 use std::{
     env,
-    fs::{self, DirBuilder},
+    fs::{self, DirBuilder, File},
     io::{self, Write},
     net::SocketAddr,
     os::unix::fs::DirBuilderExt,
@@ -64,8 +64,8 @@ impl From<OpenError> for CommandError {
 /// `keyviz-fanout open`
 pub(super) fn open(args: &OpenArgs) -> Result {
     let file = args.file.display();
-    let bytes = fs::read(&args.file).map_err(|error| misused(format!("{file}: {error}")))?;
-    let incident = Incident::decode(&bytes).map_err(|error| misused(format!("{file}: {error}")))?;
+    let opened = File::open(&args.file).map_err(|error| misused(format!("{file}: {error}")))?;
+    let incident = Incident::read(&opened).map_err(|error| misused(format!("{file}: {error}")))?;
     log_warnings();
     let signals = receive_signals()?;
     task::block_on(async {

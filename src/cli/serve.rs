@@ -177,11 +177,14 @@ async fn control_answer(service: Arc<Service>, handle: Option<Handle>, command: 
             let listen = snapshot.listen.unwrap_or(snapshot.config.server.listen);
             json!({ "url": url(listen, service.tls().is_some()) })
         }
-        (Command::Reload, Some(handle)) => match handle.reload(Trigger::Control).await {
-            Ok(report) => json_of(&report),
+        (Command::Reload | Command::DeleteNow, Some(handle)) => match handle.reload(Trigger::Control).await {
+            Ok(report) => match service.with_cut_off(report, command == Command::DeleteNow).await {
+                Ok(report) => json_of(&report),
+                Err(error) => json!({ "error": error.to_string() }),
+            },
             Err(error) => json!({ "error": error }),
         },
-        (Command::Reload, None) => json!({ "error": "this daemon has no file to reload" }),
+        (Command::Reload | Command::DeleteNow, None) => json!({ "error": "this daemon has no file to reload" }),
     }
 }
 

@@ -2,9 +2,9 @@
 
 use std::{
     ffi::OsString,
-    fs::{self, DirBuilder, File},
+    fs::{self, DirBuilder},
     io::{self, IsTerminal, Write},
-    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 
@@ -20,6 +20,7 @@ use super::{
     CommandError, Result,
     args::{LoginArgs, SessionArgs},
     client::{Client, ConfigFile},
+    draft::Draft,
     environment, failed, misused,
 };
 use crate::{
@@ -173,12 +174,11 @@ pub(super) fn login(args: &LoginArgs, config: Option<&Path>) -> Result {
     Ok(0)
 }
 
-/// Writes another file and renames it. So other commands never read a part of the session.
+/// Other commands never read a part of the session.
 fn replace(file: &Path, session: &str) -> io::Result<()> {
-    let new = file.with_extension(std::process::id().to_string());
-    let opened = File::options().write(true).create_new(true).mode(0o600).open(&new);
-    let written = opened.and_then(|mut file| writeln!(file, "Cookie: admin_session={session}"));
-    written.and_then(|()| fs::rename(&new, file)).inspect_err(|_| drop(fs::remove_file(&new)))
+    let mut draft = Draft::new(file, 0o600)?;
+    writeln!(draft.file, "Cookie: admin_session={session}")?;
+    draft.finish()
 }
 
 /// The key in an environment variable, or else the one that the user types.

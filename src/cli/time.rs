@@ -79,6 +79,10 @@ impl FromStr for Moment {
 
     fn from_str(text: &str) -> Result<Self, InvalidMoment> {
         if let Ok(number) = text.parse::<i64>() {
+            // Minutes without a unit, or a time of day, a year or a date without separators. Nobody means a time in 1970 by these.
+            if matches!(number, 2..=2400 | 20_000_101..=20_991_231) {
+                return Err(InvalidMoment(text.to_owned()));
+            }
             return Ok(Self::At(if number < FIRST_MS { number.saturating_mul(1000) } else { number }));
         }
         if let Ok(at) = text.parse::<Timestamp>() {

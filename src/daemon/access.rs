@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use async_std::future::timeout;
 use futures_util::{FutureExt, StreamExt, stream};
 use surf::http::{Method, Response};
 
@@ -15,7 +16,7 @@ use crate::{
     nodes::{AskedFor, Caller, Context, Credentials, Guard, Node, Snapshot},
     query::FindingsAnswer,
     questions::{HotKeysQuery, MatrixQuery, NodeQuery, OwnHotKeys, OwnMatrix},
-    replication::NOTES_PATH,
+    replication::{NOTES_PATH, Sent},
     session::Role,
 };
 
@@ -33,6 +34,14 @@ pub(crate) struct Access {
     pub(crate) caller: Caller,
     /// For whom another daemon asks, if it wants the answer for the whole cluster.
     pub(crate) asked_for: Option<AskedFor>,
+}
+
+/// Whether an answer has keys of users.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum UserKeys {
+    Never,
+    IfAllowed,
+    Always,
 }
 
 /// Why a caller may not see something.
@@ -58,7 +67,7 @@ impl Denied {
     const UNDECIDED: Self = Self { status: 503, message: "no node could say whether this session may see this" };
 
     const NO_NOTES: Self =
-        Self { status: 503, message: "the daemon that keeps the notes does not answer; try again in a minute" };
+        Self { status: 503, message: "the daemons that keep the notes do not answer; try again in a minute" };
 
     /// The nodes refused the session with this status, 401 or 403.
     pub(crate) fn by_nodes(status: u16) -> Self {
@@ -92,7 +101,7 @@ impl Access {
 
     /// Why the last attempt to record hot keys failed.
     pub(crate) fn hot_keys_error(&self) -> Option<String> {
-        self.service.recorder.state().hot_keys_error
+        self.service.recorder.recording().hot_keys_error
     }
 
     /// The configuration in use, and the state of each node.
@@ -103,6 +112,9 @@ impl Access {
 
     /// For questions that nodes answer only to sessions with the role `full`. Fails if the caller has another role.
     pub(crate) fn full_caller(&self) -> Result<Caller, Denied> {
+        if self.asked_for == Some(AskedFor::Reader) {
+            return Err(Denied::NEEDS_FULL_ROLE);
+        }
         self.caller_with(Role::Full)
     }
 
@@ -139,41 +151,51 @@ impl Access {
 
     /// The answer of a daemon that has recorded more than this one, and its address. `None` if this daemon has to answer. The other
     /// one gets the session that nodes would get, and checks it as for its own callers.
-    pub(crate) async fn ask_recorder(&self, path: &str, query: &str) -> Option<(String, Response)> {
+    pub(crate) async fn ask_recorder(&self, target: (&str, &str), keys: UserKeys) -> Option<(String, Response)> {
         let (recorder, snapshot) = (&self.service.recorder, &self.active.snapshot);
-        if self.is_for_daemon() || self.asked_for.is_some() || recorder.recorders.load().is_empty() {
+        let (recorders, own_ms) = (recorder.recorders(), recorder.recorded_ms());
+        if self.is_for_daemon() || self.asked_for.is_some() || !recorders.have_longer(own_ms) {
             return None;
         }
-        // The other daemon may have other rules for who may read.
-        if !self.is_verified().ok()? {
-            self.permit().await.ok()?;
-        }
-        let caller = self.full_caller().unwrap_or_else(|_| self.caller.clone());
-        let asked = (&caller, AskedFor::Caller);
-        recorder.recorders.load_full().ask(snapshot, recorder.recorded_ms(), (path, query), asked).await
+        let (caller, asked_for) = self.passed_on(keys).await.ok()?;
+        recorders.ask(snapshot, own_ms, target, (&caller, asked_for)).await
     }
 
-    /// Passes a request about notes on to the daemon that numbers them. `None` if this one has to answer.
-    pub(crate) async fn ask_for_notes(
-        &self,
-        request: (Method, Vec<u8>),
-        query: &str,
-    ) -> Result<Option<Response>, Denied> {
-        let recorders = self.service.recorder.recorders.load_full();
-        if self.asked_for.is_some() || !recorders.have_first() {
+    /// For whom another daemon is asked. It may have other rules, so those of this one are checked first.
+    async fn passed_on(&self, keys: UserKeys) -> Result<(Caller, AskedFor), Denied> {
+        if !self.is_verified()? {
+            self.permit().await?;
+        }
+        if keys == UserKeys::Never {
+            return Ok((self.caller.clone(), AskedFor::Caller));
+        }
+        match self.history_with_keys().await {
+            Ok(_) => Ok((self.full_caller()?, AskedFor::Caller)),
+            Err(denied) if keys == UserKeys::Always => Err(denied),
+            Err(_) => Ok((self.caller.clone(), AskedFor::Reader)),
+        }
+    }
+
+    /// Passes a request about notes on to a daemon that records. `None` if this one has to answer.
+    pub(crate) async fn ask_for_notes(&self, sent: Sent, query: &str) -> Result<Option<Response>, Denied> {
+        let (recorder, only_reads) = (&self.service.recorder, sent.0 == Method::Get);
+        let recorders = recorder.recorders();
+        if self.asked_for.is_some() || recorder.recorded_ms().is_some() || recorders.is_empty() {
             return Ok(None);
         }
-        self.is_verified()?;
-        let caller = self.full_caller().unwrap_or_else(|_| self.caller.clone());
-        let (asked, only_reads) = ((&caller, AskedFor::Caller), request.0 == Method::Get);
-        let snapshot = &self.active.snapshot;
-        match recorders.send_to_first(snapshot, request, query, asked).await {
-            // All have copies, and the other one that records has the newest.
-            None if only_reads => {
-                Ok(recorders.ask(snapshot, None, (NOTES_PATH, query), asked).await.map(|(_, answer)| answer))
-            }
+        let (caller, asked_for) =
+            self.passed_on(if only_reads { UserKeys::IfAllowed } else { UserKeys::Always }).await?;
+        match recorders.send(&self.active.snapshot, sent, (NOTES_PATH, query), (&caller, asked_for)).await {
+            None if recorder.covered_ms().is_some() || only_reads && recorder.history().is_some() => Ok(None),
             answer => answer.ok_or(Denied::NO_NOTES).map(Some),
         }
+    }
+
+    /// Exchanges notes with the daemons that record, so that a change is seen everywhere and outlives this host. The next window
+    /// makes up for one that does not answer soon.
+    pub(crate) async fn share_notes(&self) {
+        let within = self.active.snapshot.timeout() / 3;
+        let _late = timeout(within, self.service.recorder.share_notes(&self.active.own())).await;
     }
 
     /// What was unusual a minute ago, for another daemon: to look for it again costs much.

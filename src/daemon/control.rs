@@ -41,6 +41,9 @@ const ACCEPT_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) enum Command {
     /// Read the file again and apply it.
     Reload,
+    /// The same, and delete at once what `history.keep` cuts off.
+    #[serde(rename = "delete_now")]
+    DeleteNow,
     /// Return the state of the daemon.
     Status,
     /// Return the URL of the daemon.

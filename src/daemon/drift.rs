@@ -1,6 +1,6 @@
 //! Finds the hosts on which somebody forgot an edit: their daemons have other values for the settings that should be equal.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 
 use async_std::future::timeout;
 use futures_util::future::join_all;
@@ -10,8 +10,7 @@ use super::{hints::Hint, service::Service};
 use crate::{
     config::{SharedSettings, host_and_port},
     matrix::selected_nodes,
-    nodes::{AskedFor, Caller, Endpoint, INSTANCE_HEADER, Node, Snapshot, own_timeout},
-    replication::READY_PATH,
+    nodes::{Endpoint, INSTANCE_HEADER, Node, Snapshot, own_timeout},
 };
 
 /// The [`SharedSettings`] of a daemon. They are hashes, so the question needs no session, and works without a signing key.
@@ -28,11 +27,7 @@ pub(super) struct OtherHost {
 
 /// The daemons that tell their settings. Nothing is known about those that can't be reached or have an earlier version.
 pub(super) async fn compare_with_others(snapshot: &Snapshot) -> Vec<OtherHost> {
-    let (own, nodes) = (SharedSettings::of(&snapshot.config), snapshot.others());
-    // A host can have several nodes.
-    let mut known = HashSet::new();
-    let daemons = nodes.iter().filter_map(|node| Some((node, snapshot.daemon_beside(node)?)));
-    let daemons: Vec<_> = daemons.filter(|(_, daemon)| known.insert(daemon.url.clone())).collect();
+    let (own, daemons) = (SharedSettings::of(&snapshot.config), snapshot.other_daemons());
     let answers = daemons
         .iter()
         .map(|(node, daemon)| timeout(own_timeout(&snapshot.config), compare(snapshot, &own, node, daemon)));
@@ -56,10 +51,7 @@ pub(super) fn hints(hosts: &[OtherHost]) -> Vec<Hint> {
 }
 
 async fn compare(snapshot: &Snapshot, own: &SharedSettings, node: &Node, daemon: &Endpoint) -> Option<OtherHost> {
-    let addresses = node.state.get().addresses.into_iter().map(|at| at.to_string()).chain([node.name.clone()]);
-    let query = addresses.map(|at| format!("node={at}")).collect::<Vec<_>>().join("&");
-    let asked = (&Caller::default(), AskedFor::Daemon);
-    let answer = snapshot.ask_daemon(daemon, (READY_PATH, &query), asked, own_timeout(&snapshot.config)).await?;
+    let answer = snapshot.ask_whether_ready(node, daemon, "", own_timeout(&snapshot.config)).await?;
     let header = |name| answer.header(name).map(|values| values.last().as_str());
     let theirs = header(SETTINGS_HEADER).filter(|_| header(INSTANCE_HEADER) != Some(snapshot.instance()))?;
     let differs_in = own.differing(theirs)?.into_iter().map(Into::into).collect();

@@ -29,6 +29,7 @@ use super::{
     service::Service,
     watch::Watch,
 };
+use crate::history::CutOff;
 use crate::{
     config::{self, Access, Found, OpenError, Pending, Problem, Reading, Surroundings, Text},
     text::escape,
@@ -78,6 +79,12 @@ pub struct Report {
     /// Mounts that no edit reaches.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) lost: Vec<String>,
+    /// What a lowered `history.keep` cuts off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) cut_off: Option<CutOff>,
+    /// Whether that was deleted on request.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_deleted: bool,
 }
 
 /// An edit that was applied.
@@ -340,6 +347,8 @@ impl<F: Fn(Step)> Reloader<F> {
     fn report(&self, result: Verdict) -> Report {
         let active = self.service.active();
         Report {
+            cut_off: None,
+            is_deleted: false,
             result,
             generation: active.snapshot.generation,
             path: self.file.path().display().to_string(),

@@ -20,16 +20,17 @@ use super::{
     configuration::{Active, Attempt, Candidate, Counts, Trigger, Verdict},
     in_use::{Host, Program},
     matrices::Matrices,
+    reload::Report,
 };
 use crate::{
     config::{Change, NamedFiles, Pending, Problem, changes, over_running},
+    history::HistoryError,
     http::rustls::ServerConfig,
-    matrix::all,
     metrics::Metrics,
     nodes::{Membership, Nodes, Snapshot},
     questions::{Local, LocalSource, selected_nodes},
     recorder::{MIN_PAUSE, Recorder},
-    replication::extras,
+    replication::Needs,
     session::Attempts,
 };
 
@@ -208,7 +209,7 @@ impl Service {
             // Keeps the metric `unlisted_members` up to date while nobody uses the
             // page. If other daemons record, the node on this host is enough: otherwise, each node would be asked by all daemons.
             let mut context = active.own().context();
-            if self.recorder.state().stands_by {
+            if self.recorder.recording().stands_by {
                 context.snapshot = context.snapshot.select_unidentified();
             }
             context.ask_for_ids().await;
@@ -241,14 +242,31 @@ impl Service {
         let snapshot = self.snapshot();
         let nodes = selected_nodes(query);
         let is_ours = nodes.is_empty() || nodes.iter().any(|address| snapshot.has_node_at(address));
-        let has_all = all(query, "with").iter().all(|wanted| extras(&snapshot).any(|extra| extra == wanted));
+        let has_all = Needs::parse(query).is_some_and(|needs| Needs::of(&snapshot).covers(&needs));
         let recorded_ms = if nodes.is_empty() { self.recorder.recorded_ms() } else { self.recorder.covered_ms() };
         recorded_ms.filter(|_| is_ours && has_all)
     }
 
     /// Opens the history that the configuration names, and closes the one before.
     pub async fn open_history(&self) {
-        self.recorder.open(self.active().history_folder()).await;
+        let active = self.active();
+        self.recorder.open(active.history_folder(), &active.snapshot).await;
+    }
+
+    /// Whether there is a history for a daemon whose `query` names one of our nodes.
+    pub(crate) fn has_history_for(&self, query: &str) -> bool {
+        let snapshot = self.snapshot();
+        self.recorder.history().is_some() && selected_nodes(query).iter().any(|address| snapshot.has_node_at(address))
+    }
+
+    /// Adds to the `report` of a reload what `history.keep` cuts off. With `deletes_now`, that is deleted, unless the file was refused.
+    pub(crate) async fn with_cut_off(&self, report: Report, deletes_now: bool) -> Result<Report, HistoryError> {
+        let is_deleted = deletes_now && !report.is_failure();
+        let cut_off = match self.recorder.obey_keep(&self.snapshot(), is_deleted).await {
+            Err(error) if is_deleted => return Err(error),
+            cut_off => cut_off.unwrap_or_default(),
+        };
+        Ok(Report { cut_off, is_deleted, ..report })
     }
 
     /// Records until it is dropped.
@@ -266,7 +284,7 @@ impl Service {
         let record = async {
             loop {
                 let active = self.active();
-                self.recorder.open(active.history_folder()).await;
+                self.recorder.open(active.history_folder(), &active.snapshot).await;
                 let next = self.recorder.record(&active.own()).await;
                 self.wait(active.snapshot.generation, next).await;
             }

@@ -250,7 +250,7 @@ impl Introspection {
             watch: active.watching.clone(),
             peers,
             membership: snapshot.member_sources(),
-            history: service.recorder.state(),
+            history: service.recorder.recording(),
         };
         (introspection, local)
     }
@@ -314,7 +314,7 @@ pub(crate) fn status_line(service: &Service) -> String {
         let keys: Vec<_> = active.pending.iter().map(|pending| &*pending.key).collect();
         let _ = write!(line, "; waits for a restart: {}", keys.join(", "));
     }
-    if let Some(error) = service.recorder.state().error {
+    if let Some(error) = service.recorder.recording().error {
         let _ = write!(line, "; nothing is recorded: {error}");
     }
     if service.recorder.history().is_some_and(|history| !history.is_checked()) {
@@ -396,7 +396,7 @@ impl Service {
         if let Some(is_up) = snapshot.is_local_up(OWN_NODE_TIMEOUT).await {
             numbers.push(("own_node_up", "1 if the node on this host answers, 0 if not", is_up.into()));
         }
-        let Recording { dir, size, from_unix_ms, last_write, error, .. } = self.recorder.state();
+        let Recording { dir, size, from_unix_ms, last_write, error, .. } = self.recorder.recording();
         if dir.is_some() {
             let oldest = from_unix_ms.map_or(0, |ms| ms.div_euclid(1000).unsigned_abs());
             let written = last_write.map_or(0, |at| at.as_second().unsigned_abs());

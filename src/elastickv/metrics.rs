@@ -1,11 +1,12 @@
 //! What the Prometheus metrics of a node tell: how many requests it got, how long they took, and where the members of its
 //! Raft groups are.
 
-use std::{collections::HashMap, fmt, io, str::FromStr};
+use std::{collections::HashMap, fmt, str::FromStr};
 
-use prometheus_parse::{Sample, Scrape, Value};
-
-use super::commands::is_read;
+use super::{
+    commands::is_read,
+    exposition::{self, Lines, Sample},
+};
 use crate::words::words;
 
 /// How long the requests took, by command or operation.
@@ -88,66 +89,116 @@ pub(crate) struct RaftPort {
     pub(crate) is_learner: bool,
 }
 
-impl Metrics {
-    /// Reads what a node answered. Everything that is not used is left out before it is parsed: that is most of it.
-    pub(crate) fn read(text: &str) -> Self {
-        let is_used = |line: &&str| {
-            let line = line.strip_prefix("# TYPE ").unwrap_or(line);
-            [REDIS_DURATIONS, DYNAMODB_DURATIONS, TABLES, MEMBER].iter().any(|name| line.starts_with(name))
-        };
-        let lines = text.lines().filter(is_used).map(|line| io::Result::Ok(line.to_owned()));
-        let samples = Scrape::parse(lines).map_or_else(|_| Vec::new(), |scrape| scrape.samples);
-        let mut metrics = Self::default();
-        for sample in samples {
-            metrics.node = metrics.node.or_else(|| sample.labels.get("node_id").map(str::to_owned));
-            match &sample.value {
-                Value::Histogram(_) => metrics.add_durations(&sample),
-                Value::Counter(count) if sample.metric == TABLES => {
-                    if let (Some(table), Some(count)) = (sample.labels.get("table"), whole(*count)) {
-                        metrics.add(&sample, Scope::Table(table.to_owned()), count);
-                    }
-                }
-                // A member that has left has the value 0.
-                Value::Gauge(1.0) if sample.metric == MEMBER => metrics.members.extend(port(&sample)),
-                _ => {}
+/// Reads the metrics of a node as they arrive.
+#[derive(Default)]
+pub(crate) struct MetricsReader {
+    lines: Lines,
+    read: Read,
+}
+
+#[derive(Default)]
+struct Read {
+    metrics: Metrics,
+    /// The limits in seconds and the counts of each histogram. Its scope has no limit yet.
+    histograms: HashMap<(Requests, String), Vec<(f64, u64)>>,
+}
+
+impl MetricsReader {
+    pub(crate) fn push(&mut self, piece: &[u8]) {
+        self.lines.push(piece, |line| self.read.add(line).unwrap_or_default());
+    }
+
+    /// About how much memory is in use, bytes.
+    pub(crate) fn memory(&self) -> u64 {
+        /// An entry of the map and its two texts, measured with 512 tables.
+        const COUNTER: usize = 200;
+        ((self.read.metrics.requests.len() + 2 * self.read.histograms.len()) * COUNTER) as u64
+    }
+
+    pub(crate) fn finish(mut self) -> Metrics {
+        self.push(b"\n");
+        let Read { mut metrics, histograms } = self.read;
+        for ((requests, _), mut counts) in histograms {
+            counts.sort_by(|a, b| a.0.total_cmp(&b.0));
+            let scope = if matches!(requests.scope, Scope::Redis(_)) { Scope::Redis } else { Scope::DynamoDb };
+            // Each count includes those of the lower limits.
+            let (mut before, mut last) = (0, 0_u32);
+            for (limit, count) in counts {
+                #[expect(
+                    clippy::cast_possible_truncation,
+                    clippy::cast_sign_loss,
+                    reason = "limits are at most a minute"
+                )]
+                let micros = (limit * 1e6).round() as u32;
+                // The slowest requests have no limit. All that is known is that they took longer than the last one.
+                last = if limit.is_finite() { micros } else { last.saturating_add(1) };
+                metrics.add(Requests { scope: scope(last), ..requests.clone() }, count.saturating_sub(before));
+                before = count;
             }
         }
         metrics
     }
+}
 
-    /// Each count of a histogram includes those of the lower limits.
-    fn add_durations(&mut self, sample: &Sample) {
-        let Value::Histogram(counts) = &sample.value else { return };
-        let scope = if sample.metric == REDIS_DURATIONS { Scope::Redis } else { Scope::DynamoDb };
-        let mut counts: Vec<_> = counts.iter().filter_map(|at| Some((at.less_than, whole(at.count)?))).collect();
-        counts.sort_by(|a, b| a.0.total_cmp(&b.0));
-        let (mut before, mut last) = (0, 0);
-        for (limit, count) in counts {
-            #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "limits are at most a minute")]
-            let micros = (limit * 1e6).round() as u32;
-            // The slowest requests have no limit. All that is known is that they took longer than the last one.
-            last = if limit.is_finite() { micros } else { last + 1 };
-            self.add(sample, scope(last), count.saturating_sub(before));
-            before = count;
+impl Read {
+    /// Lines that are not used are skipped by their name: that is most of them.
+    fn add(&mut self, line: &str) -> Option<()> {
+        let name = exposition::name(line);
+        let timed = match name.strip_suffix("_bucket") {
+            Some(REDIS_DURATIONS) => Some(Scope::Redis(0)),
+            Some(DYNAMODB_DURATIONS) => Some(Scope::DynamoDb(0)),
+            _ if name == TABLES || name == MEMBER => None,
+            _ => return None,
+        };
+        let sample = Sample::parse(line)?;
+        if self.metrics.node.is_none() {
+            self.metrics.node = sample.label("node_id").map(str::to_owned);
         }
+        match timed {
+            Some(scope) => {
+                let histogram = (requests(&sample, scope)?, sample.label("outcome").unwrap_or_default().to_owned());
+                let bucket = (sample.label("le")?.parse().ok()?, whole(sample.value)?);
+                self.histograms.entry(histogram).or_default().push(bucket);
+            }
+            None if name == TABLES => {
+                let table = Scope::Table(sample.label("table")?.to_owned());
+                self.metrics.add(requests(&sample, table)?, whole(sample.value)?);
+            }
+            // A member that has left has the value 0.
+            None => self.metrics.members.extend(port(&sample).filter(|_| sample.value > 0.0)),
+        }
+        Some(())
+    }
+}
+
+impl Metrics {
+    /// Reads a whole answer.
+    #[cfg(test)]
+    pub(crate) fn read(text: &str) -> Self {
+        let mut reader = MetricsReader::default();
+        reader.push(text.as_bytes());
+        reader.finish()
     }
 
-    fn add(&mut self, sample: &Sample, scope: Scope, count: u64) {
-        let (command, outcome) = (["command", "operation"], sample.labels.get("outcome"));
-        let command = command.iter().find_map(|name| sample.labels.get(name));
-        let outcome = match outcome {
-            Some("success") => Outcome::Done,
-            Some("conditional_check_failed" | "user_error") => Outcome::Refused,
-            _ => Outcome::Failed,
-        };
-        if let Some(command) = command.filter(|_| count > 0) {
-            *self.requests.entry(Requests { scope, command: command.to_owned(), outcome }).or_default() += count;
+    fn add(&mut self, requests: Requests, count: u64) {
+        if count > 0 {
+            *self.requests.entry(requests).or_default() += count;
         }
     }
 }
 
-fn port(sample: &Sample) -> Option<RaftPort> {
-    let label = |name| sample.labels.get(name).map(str::to_owned);
+fn requests(sample: &Sample<'_>, scope: Scope) -> Option<Requests> {
+    let outcome = match sample.label("outcome") {
+        Some("success") => Outcome::Done,
+        Some("conditional_check_failed" | "user_error") => Outcome::Refused,
+        _ => Outcome::Failed,
+    };
+    let command = sample.label("command").or_else(|| sample.label("operation"))?;
+    Some(Requests { scope, command: command.to_owned(), outcome })
+}
+
+fn port(sample: &Sample<'_>) -> Option<RaftPort> {
+    let label = |name| sample.label(name).map(str::to_owned);
     Some(RaftPort {
         group: label("group")?.parse().ok()?,
         node: label("member_id")?,

@@ -10,6 +10,7 @@ pub(crate) const ADMIN_PORT: u16 = 8080;
 pub(crate) const RAFT_PORT: u16 = 50051;
 
 mod commands;
+mod exposition;
 mod load;
 mod metrics;
 mod name;
@@ -17,7 +18,7 @@ mod stored;
 
 pub(crate) use commands::{is_batch, is_read, is_request, writes};
 pub(crate) use load::Load;
-pub(crate) use metrics::{Metrics, Outcome, REDIS_DURATIONS, RaftPort, Requests, Scope};
+pub(crate) use metrics::{Metrics, MetricsReader, Outcome, REDIS_DURATIONS, RaftPort, Requests, Scope};
 pub(crate) use name::{
     EMPTY, Kind, Place, RAW_KEYS, REDIS, group_name, is_group, may_be_redis, name, parse_group, parse_name, protocol,
     range_name,

@@ -5,7 +5,7 @@
 //! added up. The second time, the rows with the largest sums are unpacked.
 
 use std::{
-    collections::{BTreeSet, HashMap, HashSet},
+    collections::{HashMap, HashSet},
     ops::{Range, RangeInclusive},
     sync::mpsc,
     thread,
@@ -17,8 +17,9 @@ use super::{
     MAX_STEP_MS, TIMES,
     codec::{self, Packed},
     file::{COLUMNS_PER_PART, Counted, HistoryError, Store, Stored},
-    keys::KeyCounts,
-    nodes::{Event, Leader, Recorded, Roster},
+    keys::{KeyCounts, counts_stored_writes},
+    leaders::Leader,
+    nodes::{Event, Recorded, Roster},
 };
 use crate::{
     matrix::{MAX_ROWS, Matrix, Sum, Table},
@@ -132,6 +133,18 @@ pub(crate) struct Answer {
     pub(crate) leaders: Vec<Leader>,
     /// Which nodes the numbers in the table stand for.
     pub(crate) roster: Roster,
+    /// Up to this time, the counts of user keys are stored writes and not requests. Unix milliseconds.
+    pub(crate) stored_writes_until: Option<i64>,
+}
+
+impl Answer {
+    /// Leaves out the columns of user keys that are not in requests. They can't be converted: one request has up to twelve writes.
+    pub(crate) fn only_requests(mut self) -> Self {
+        if let Some(until) = self.stored_writes_until.take() {
+            self.table = self.table.only(until + self.step_ms.unwrap_or(1)..i64::MAX);
+        }
+        self
+    }
 }
 
 /// The rows that were chosen.
@@ -163,7 +176,7 @@ impl Store {
         };
         let mut sum = Sum::new(step_ms, *columns.start(), *columns.end());
         // The first column begins one step before its end.
-        let parts = self.parts(wanted.counted, columns.start() - step_ms + 1, columns.end() + 1)?;
+        let parts = self.shown_parts(wanted.counted, columns.start() - step_ms + 1, columns.end() + 1)?;
         let (rows, hot_keys) = match rows {
             rows if wanted.counted != Counted::Keys => (rows, None),
             Rows::Hottest(limit) => (Rows::All, Some(self.hottest_keys(&parts, limit)?)),
@@ -172,8 +185,10 @@ impl Store {
         let live = live.merge(recorded, step_ms, columns.clone());
         let times = times_of_answer(wanted, step_ms, &columns, &parts, &live);
         let chosen = self.choose(rows, &parts, &live, &times)?;
+        let mut stored_writes_until = None;
         self.each(&parts, chosen.as_ref().map(|chosen| &chosen.ids), |table| {
             if let Some(hot_keys) = &hot_keys {
+                stored_writes_until = stored_writes_until.max(counts_stored_writes(table));
                 table.fold_cold_keys(hot_keys);
             }
             sum.add(table);
@@ -190,15 +205,15 @@ impl Store {
         let from_file = from_file.min(sum.columns_with_data());
         let table = sum.finish();
         let times = table.ends.first().copied().unwrap_or_default()..=table.ends.last().copied().unwrap_or_default();
-        let terms: BTreeSet<_> = table.notes.iter().skip(1).map(|note| (note.group, note.term)).collect();
-        let leaders = terms.into_iter().filter_map(|(group, term)| self.leader(group, term).transpose());
         Ok(Answer {
             step_ms: Some(step_ms),
             oldest,
             rows_dropped: chosen.map_or(0, |chosen| chosen.dropped),
             from_file,
             events: self.events(times)?,
-            leaders: leaders.collect::<Result<_, _>>()?,
+            leaders: self.leaders_in(&table, step_ms)?,
+            stored_writes_until: stored_writes_until
+                .filter(|until| table.ends.first().is_some_and(|first| first - step_ms < *until)),
             roster,
             table,
         })
@@ -369,7 +384,12 @@ impl Store {
         let mut newest = self.db.prepare_cached("SELECT max(last_ms) FROM part WHERE series = ?1 AND first_ms < ?2")?;
         let newest: Option<i64> = newest.query_row(params![wanted.counted.as_str(), to], |row| row.get(0))?;
         let day_before = newest.unwrap_or_default().min(to).saturating_sub(DEFAULT_RANGE_MS);
-        self.parts(wanted.counted, wanted.from_unix_ms.unwrap_or(day_before), to)
+        self.shown_parts(wanted.counted, wanted.from_unix_ms.unwrap_or(day_before), to)
+    }
+
+    /// Those of [`Store::parts`] that `history.keep` does not cut off.
+    pub(super) fn shown_parts(&self, counted: Counted, from: i64, to: i64) -> Result<Vec<Stored>, HistoryError> {
+        self.parts(counted, from.max(self.hidden_until_ms().saturating_add(1)), to)
     }
 
     /// The parts with columns that end between `from` and `to`, the oldest first. `to` is not included.

@@ -1,12 +1,10 @@
-//! Copies what another daemon has recorded and this one has missed, because its disk is new, or because it was away and nodes have
-//! forgotten their windows since then.
+//! Takes in what another daemon has recorded. The result is the same in any order and any number of times.
 //!
-//! A copied column replaces the own one. Two columns are never added up, because both can have the same windows.
+//! Of two copies of a column, the better [`Quality`] wins. They are never added up, because both can have the same windows. Events
+//! are a set, and `leaders` says how those are copied.
 
 use std::{
-    cmp::Reverse,
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
-    slice,
     sync::Arc,
 };
 
@@ -14,11 +12,11 @@ use rusqlite::params;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    TIMES,
     codec::{self, Packed, Run, Unreadable},
     file::{Counted, HistoryError, Store, Stored, Writer},
-    nodes::{Event, Leader, Recorded, RecordedNode},
-    notes::Notes,
+    inventory::{Inventory, Progress, Quality, better_columns},
+    nodes::{Event, Recorded, RecordedNode},
+    note_set::Notes,
     upkeep::Group,
 };
 use crate::{
@@ -27,15 +25,8 @@ use crate::{
     nodes::{Clock, Node},
 };
 
-/// What a daemon has recorded, without the counts.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Inventory {
-    nodes: Recorded,
-    leaders: Vec<Leader>,
-    events: Vec<Event>,
-    notes: Notes,
-    groups: Vec<(Group, Vec<Run>)>,
-}
+/// The other daemon can be so many columns ahead without anything being missed here.
+const AHEAD: i64 = 3;
 
 /// The counts of a group.
 #[derive(Serialize, Deserialize)]
@@ -52,6 +43,19 @@ pub(crate) struct Members {
     pub(crate) clock: Clock,
 }
 
+/// What became of the copy of a group.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Taken {
+    /// How many columns were better than the own ones.
+    pub(crate) columns: usize,
+    /// Some better columns can't be taken yet, because this daemon may still record a part of them.
+    pub(crate) has_more: bool,
+    /// Some of those are not among the newest: this daemon is behind.
+    pub(crate) is_behind: bool,
+    /// Some columns are about nodes without an id. Nobody knows which nodes these are here.
+    pub(crate) lacks_ids: bool,
+}
+
 impl Members {
     fn find(&self, known: &RecordedNode) -> Option<&Arc<Node>> {
         let is_it =
@@ -60,99 +64,53 @@ impl Members {
     }
 }
 
-impl Inventory {
-    /// The groups with columns for which `theirs` has more nodes, the newest first. Those that began before `oldest` are left out.
-    /// Whether such a column can be taken over, only [`Store::take_over`] knows.
-    pub(crate) fn missed(&self, theirs: &Self, oldest: i64) -> Vec<Group> {
-        let own: BTreeMap<Group, &[Run]> = self.groups.iter().map(|(group, runs)| (*group, &runs[..])).collect();
-        let (own_ids, their_ids) = (self.ids(), theirs.ids());
-        let mut newest: HashMap<Counted, i64> = HashMap::new();
-        for (group, runs) in &self.groups {
-            let newest = newest.entry(group.counted).or_default();
-            *newest = codec::ends(runs, group.step_ms).fold(*newest, i64::max);
+impl Copied {
+    /// Errors say nothing about the own file.
+    fn unpack(self, group: Group) -> Result<(Recorded, Table), HistoryError> {
+        let (Self { nodes, rows, packed }, mut table) = (self, Table::default());
+        let unpacked = packed.unpack(group.step_ms, packed.checksum(), &mut table, None);
+        unpacked.map_err(|error| HistoryError::Copied(error.to_string()))?;
+        if table.rows.len() != rows.len() || !table.ends.is_sorted_by(|a, b| a < b) {
+            return Err(HistoryError::Copied(Unreadable::Length.to_string()));
         }
-        let is_missed = |(group, runs): &&(Group, Vec<Run>)| {
-            // Old columns become wider, but not on both daemons at the same moment.
-            let is_apart = |other: &Group| {
-                let is_same_time = other.from_ms < group.end_ms() && group.from_ms < other.end_ms();
-                other.counted == group.counted && other.step_ms != group.step_ms && is_same_time
-            };
-            let known = own.get(group).copied().unwrap_or_default();
-            let is_possible = group.is_possible() && runs.iter().all(|(first, ..)| TIMES.contains(first));
-            if !is_possible || group.from_ms < oldest || lengths(known).eq(lengths(runs)) || own.keys().any(is_apart) {
-                return false;
-            }
-            // The newest columns are about to be recorded here, too.
-            let latest = newest.get(&group.counted).map_or(i64::MAX, |newest| newest - 2 * group.step_ms);
-            let known = complete(known, *group, &own_ids);
-            let mut theirs = complete(runs, *group, &their_ids).into_iter();
-            theirs.any(|(end, nodes)| end <= latest && is_better(known.get(&end), &nodes))
-        };
-        let mut missed: Vec<_> = theirs.groups.iter().filter(is_missed).map(|(group, _)| *group).collect();
-        missed.sort_by_key(|group| Reverse(group.from_ms));
-        missed
+        Ok((nodes, Table { rows, ..table }.only(group.from_ms + 1..group.end_ms() + 1)))
     }
-
-    fn ids(&self) -> HashMap<u32, &str> {
-        self.nodes.0.iter().filter_map(|node| Some((node.number, node.node_id.as_deref()?))).collect()
-    }
-}
-
-/// Where the number of nodes changes. If that is the same on both sides, no column has more.
-fn lengths(runs: &[Run]) -> impl Iterator<Item = (i64, usize, usize)> {
-    runs.iter().map(|(first, count, nodes)| (*first, *count, nodes.len()))
-}
-
-/// The nodes that are complete in each column of a group.
-fn complete<'a>(runs: &[Run], group: Group, ids: &HashMap<u32, &'a str>) -> BTreeMap<i64, BTreeSet<&'a str>> {
-    let mut columns: BTreeMap<i64, BTreeSet<&str>> = BTreeMap::new();
-    for run in runs {
-        for end in codec::ends(slice::from_ref(run), group.step_ms).take_while(|end| *end <= group.end_ms()) {
-            columns.entry(end).or_default().extend(run.2.iter().filter_map(|node| ids.get(node)));
-        }
-    }
-    columns
-}
-
-/// Whether a column with the counts of the nodes `theirs` is better than the `own` one, if there is one. It must have all its nodes:
-/// perhaps nobody else has their counts.
-fn is_better<N: Ord>(own: Option<&BTreeSet<N>>, theirs: &BTreeSet<N>) -> bool {
-    own.is_none_or(|own| own.len() < theirs.len() && own.is_subset(theirs))
 }
 
 impl Store {
     /// What is recorded.
     pub(crate) fn inventory(&self) -> Result<Inventory, HistoryError> {
-        let select = "SELECT series, first_ms, step_ms, columns FROM part ORDER BY series, first_ms, id";
-        let (mut select, mut groups) = (self.db.prepare_cached(select)?, BTreeMap::<Group, Vec<Run>>::new());
-        let mut parts = select.query([])?;
+        let select = "SELECT series, first_ms, step_ms, columns, total FROM part WHERE last_ms > ?1 ORDER BY series, first_ms, id";
+        let (mut select, mut groups) = (self.db.prepare_cached(select)?, BTreeMap::<Group, (Vec<Run>, u64)>::new());
+        let mut parts = select.query([self.hidden_until_ms()])?;
         while let Some(part) = parts.next()? {
             let (series, first_ms, step_ms, runs): (String, i64, i64, String) =
                 (part.get(0)?, part.get(1)?, part.get(2)?, part.get(3)?);
             let Some(counted) = Counted::parse(&series) else { continue };
-            let runs: Vec<Run> = serde_json::from_str(&runs).map_err(Unreadable::from)?;
-            groups.entry(Group::of(counted, first_ms, step_ms)).or_default().extend(runs);
+            let (all, total) = groups.entry(Group::of(counted, first_ms, step_ms)).or_default();
+            all.extend(serde_json::from_str::<Vec<Run>>(&runs).map_err(Unreadable::from)?);
+            *total = total.saturating_add(part.get::<_, i64>(4)?.unsigned_abs());
         }
-        let leaders = self
-            .db
-            .prepare("SELECT raft_group_id, leader_term, node FROM leader")?
-            .query_map([], |row| {
-                let (group, term): (i64, i64) = (row.get(0)?, row.get(1)?);
-                Ok(Leader { raft_group_id: group.cast_unsigned(), term: term.cast_unsigned(), node: row.get(2)? })
-            })?
-            .collect::<Result<_, _>>()?;
         Ok(Inventory {
             nodes: self.recorded(Counted::Writes)?,
-            leaders,
-            events: self.events(0..=i64::MAX)?,
-            notes: Notes { notes: self.notes(&TIMES)?, deleted: self.deleted_notes()?, may_write: false },
-            groups: groups.into_iter().collect(),
+            leaders: self.leaders()?,
+            retired: self.retired_after(self.kept_from_ms())?,
+            events: self.all_events()?,
+            notes: Notes::default(),
+            totals: groups.iter().map(|(group, (_, total))| (*group, *total)).collect(),
+            groups: groups.into_iter().map(|(group, (runs, _))| (group, runs)).collect(),
         })
+    }
+
+    /// The same for a daemon of 0.1.0.
+    pub(crate) fn inventory_for_earlier(&self) -> Result<Inventory, HistoryError> {
+        Ok(Inventory { notes: self.note_set()?.to_earlier(), ..self.inventory()? })
     }
 
     /// The counts of a group, for another daemon. `None` if there are none.
     pub(crate) fn copy(&mut self, group: Group) -> Result<Option<Copied>, HistoryError> {
-        let parts = self.parts_of_group(group)?;
+        let mut parts = self.shown_parts(group.counted, group.from_ms + 1, group.end_ms() + 1)?;
+        parts.retain(|part| part.step_ms == group.step_ms);
         if parts.is_empty() {
             return Ok(None);
         }
@@ -163,127 +121,132 @@ impl Store {
         Ok(Some(Copied { nodes: self.recorded(group.counted)?, rows: table.rows, packed }))
     }
 
-    fn parts_of_group(&self, group: Group) -> Result<Vec<Stored>, HistoryError> {
-        let mut parts = self.parts(group.counted, group.from_ms.saturating_add(1), group.end_ms().saturating_add(1))?;
-        parts.retain(|part| part.step_ms == group.step_ms);
-        Ok(parts)
-    }
-
-    /// Replaces columns of a group by those that have the counts of more nodes. Returns how many.
-    pub(crate) fn take_over(&mut self, group: Group, copied: Copied, members: &Members) -> Result<usize, HistoryError> {
-        let Copied { nodes, rows, packed } = copied;
-        let mut theirs = Table::default();
-        // This says nothing about the own file.
-        let unpacked = packed.unpack(group.step_ms, packed.checksum(), &mut theirs, None);
-        unpacked.map_err(|error| HistoryError::Copied(error.to_string()))?;
-        if theirs.rows.len() != rows.len() {
-            return Err(HistoryError::Copied(Unreadable::Length.to_string()));
-        }
-        theirs.rows = rows;
+    /// Replaces the columns of a group by better copies, as far as they are within the retention.
+    pub(crate) fn take_over(&mut self, group: Group, copied: Copied, members: &Members) -> Result<Taken, HistoryError> {
+        let (nodes, mut theirs) = copied.unpack(group)?;
+        let (own, other_widths) = self.parts_of_group(group)?;
+        let (recorded, oldest) = (self.recorded(group.counted)?, self.kept_from_ms());
         let newest = self.newest(group.counted)?.filter(|_| group.counted == Counted::Commands);
-        let (own, recorded) = (self.parts_of_group(group)?, self.recorded(group.counted)?);
         let taken = self.change(|writer| {
             let (known, both) = (writer.sum(group, &own)?, Both::of(writer, &recorded, &nodes, members)?);
-            let complete = |nodes: &[u32]| nodes.iter().copied().collect::<BTreeSet<_>>();
-            let known_nodes: BTreeMap<_, _> =
-                known.ends.iter().zip(&known.nodes).map(|(end, nodes)| (*end, complete(nodes))).collect();
-            let totals =
-                |table: &Table| table.ends.iter().copied().zip(table.column_totals()).collect::<BTreeMap<_, _>>();
-            let (own_totals, their_totals) = (totals(&known), totals(&theirs));
-            let their_nodes: Vec<_> = theirs.nodes.iter().map(|nodes| both.own_numbers(nodes)).collect();
-            let mut taken = BTreeSet::new();
-            for (&end, numbers) in theirs.ends.iter().zip(&their_nodes) {
-                let (Some(numbers), own) = (numbers, known_nodes.get(&end)) else { continue };
-                // If a node does not tell its requests by command for a while, they are spread over that time later.
-                let columns = if own.is_some() { MAX_PAUSE } else { 0 };
-                let may_come = newest.is_some_and(|newest| newest - columns * group.step_ms < end);
-                let is_settled = !may_come && both.is_settled(end.saturating_add(group.step_ms));
-                // A wide column can lack a part of its time, and one of an earlier version does not name its nodes.
-                if is_settled && is_better(own, numbers) && their_totals.get(&end) >= own_totals.get(&end) {
-                    taken.insert(end);
-                }
+            let (own_columns, their_columns) = (qualities(&known, &recorded), qualities(&theirs, &nodes));
+            let numbers: Vec<_> = theirs.nodes.iter().map(|nodes| both.own_numbers(nodes)).collect();
+            let mut better = better_columns(&own_columns, &their_columns, oldest);
+            better.retain(|end| !other_widths.iter().any(|(from, to)| end - group.step_ms < *to && from < end));
+            let has_ids = |end: &i64| theirs.ends.binary_search(end).is_ok_and(|column| numbers[column].is_some());
+            let lacks_ids = !better.iter().all(|end| has_ids(end) || own_columns.contains_key(end));
+            let is_settled = |end: &i64| both.progress.is_settled(end.saturating_add(group.step_ms));
+            // If a node does not tell its requests by command for a while, they are spread over that time later.
+            let may_grow = |end: &i64| {
+                let columns = if own_columns.contains_key(end) { MAX_PAUSE } else { 0 };
+                newest.is_some_and(|newest| newest - columns * group.step_ms < *end)
+            };
+            let (ends, later): (BTreeSet<_>, BTreeSet<_>) =
+                better.into_iter().filter(has_ids).partition(|end| is_settled(end) && !may_grow(end));
+            let lately = members.clock.now_ms() - AHEAD * group.step_ms;
+            let is_behind = later.range(..lately).any(|end| !is_settled(end));
+            if !ends.is_empty() {
+                theirs.nodes = numbers.into_iter().map(Option::unwrap_or_default).collect();
+                writer.replace(group, &own, mixed(group, &known, &theirs, &ends))?;
+                both.relied_on
+                    .into_iter()
+                    .try_for_each(|(node, until)| writer.set_until(group.counted, node, until))?;
             }
-            if taken.is_empty() {
-                return Ok(0);
-            }
-            theirs.nodes = their_nodes.into_iter().map(|nodes| nodes.into_iter().flatten().collect()).collect();
-            let mut sum = group.columns();
-            for (table, is_copied) in [(&known, false), (&theirs, true)] {
-                let runs = table.ends.chunk_by(|a, b| taken.contains(a) == taken.contains(b));
-                for run in runs.filter(|run| taken.contains(&run[0]) == is_copied) {
-                    sum.add(&table.only(run[0]..run[run.len() - 1] + 1));
-                }
-            }
-            writer.replace(group, &own, sum.finish())?;
-            // If they come back, they are asked only for what is not in the copy.
-            both.away.into_iter().try_for_each(|(node, until)| writer.set_until(group.counted, node, until))?;
-            Ok(taken.len())
+            Ok(Taken { columns: ends.len(), has_more: !later.is_empty(), is_behind, lacks_ids })
         })?;
-        self.has_unused_ranges |= taken > 0;
+        self.has_unused_ranges |= taken.columns > 0;
         Ok(taken)
     }
 
-    /// Adds who led, joined, left and restarted. Without notes of its own, this daemon also takes the notes, with their numbers.
-    pub(crate) fn copy_facts(&mut self, theirs: &Inventory, oldest: i64) -> Result<(), HistoryError> {
-        let known: HashSet<Event> = self.events(0..=i64::MAX)?.into_iter().collect();
-        let is_new = |event: &&Event| event.unix_ms >= oldest && !known.contains(event);
-        let new: Vec<_> = theirs.events.iter().filter(is_new).cloned().collect();
-        self.add_facts(&new, &theirs.leaders)?;
-        if self.notes(&TIMES)?.is_empty() {
-            self.copy_notes(&theirs.notes)?;
+    /// The own parts of a group, and the start and end of the columns that have another width in its time. Daemons downsample at
+    /// different moments, and can have different values of `merge.step`. Such columns stay, because a copy would add to them.
+    fn parts_of_group(&self, group: Group) -> Result<(Vec<Stored>, Vec<(i64, i64)>), HistoryError> {
+        let parts = self.parts(group.counted, group.from_ms + 1, i64::MAX)?.into_iter();
+        let (mut own, others): (Vec<_>, Vec<_>) = parts
+            .filter(|part| part.first_ms - part.step_ms < group.end_ms())
+            .partition(|part| part.step_ms == group.step_ms);
+        own.retain(|part| part.first_ms <= group.end_ms());
+        let mut times = Vec::new();
+        for part in others {
+            let runs: String =
+                self.db.query_row("SELECT columns FROM part WHERE id = ?1", [part.id], |row| row.get(0))?;
+            let runs: Vec<Run> = serde_json::from_str(&runs).map_err(Unreadable::from)?;
+            times.extend(codec::ends(&runs, part.step_ms).map(|end| (end - part.step_ms, end)));
         }
-        // Each daemon notes at its own time that a node has joined or left. The first one is right.
-        self.db.execute(
-            "DELETE FROM event WHERE rowid IN (SELECT id FROM (
-                SELECT rowid AS id, event, lag(event) OVER (PARTITION BY node ORDER BY unix_ms, rowid) AS before
-                FROM event WHERE event IN ('joined', 'left')
-             ) WHERE event = before)",
-            [],
-        )?;
-        Ok(())
+        Ok((own, times))
+    }
+
+    /// Adds who led, joined, left and restarted.
+    pub(crate) fn copy_facts(&mut self, theirs: &Inventory) -> Result<(), HistoryError> {
+        let known: HashSet<Event> = self.all_events()?.into_iter().collect();
+        let is_new = |event: &&Event| event.unix_ms >= self.kept_from_ms() && !known.contains(event);
+        let new: Vec<_> = theirs.events.iter().filter(is_new).cloned().collect();
+        self.add_facts(&new, &[])?;
+        self.copy_leaders(&theirs.leaders, &theirs.retired)
     }
 }
 
+/// The quality of each column, by its end.
+fn qualities(table: &Table, nodes: &Recorded) -> BTreeMap<i64, Quality> {
+    let ids = nodes.ids();
+    let id = |number: &u32| ids.get(number).map_or_else(|| format!("#{number}"), |id| (*id).to_owned());
+    let columns = table.nodes.iter().zip(table.column_totals());
+    table
+        .ends
+        .iter()
+        .copied()
+        .zip(columns.map(|(nodes, total)| Quality::new(nodes.iter().map(id).collect(), total)))
+        .collect()
+}
+
+/// The columns of `theirs` that end at `taken`, and the others of `own`.
+fn mixed(group: Group, own: &Table, theirs: &Table, taken: &BTreeSet<i64>) -> Table {
+    let mut sum = group.columns();
+    for (table, is_copied) in [(own, false), (theirs, true)] {
+        let runs = table.ends.chunk_by(|a, b| taken.contains(a) == taken.contains(b));
+        for run in runs.filter(|run| taken.contains(&run[0]) == is_copied) {
+            sum.add(&table.only(run[0]..run[run.len() - 1] + 1));
+        }
+    }
+    sum.finish()
+}
+
 /// What two daemons know of the same nodes.
+#[derive(Default)]
 struct Both {
     /// The own number of each node, by that of the other daemon.
     numbers: HashMap<u32, u32>,
-    /// Up to where each one is recorded there and here. By the cluster's clock, Unix milliseconds.
-    recorded: Vec<(i64, i64)>,
-    /// Nodes that have left, or that this daemon has not reached: it relies on the other one, which has recorded them up to this time.
-    away: Vec<(u32, i64)>,
+    /// By the cluster's clock.
+    progress: Progress,
+    /// Nodes that have left, or that this daemon has not reached, and up to when the other one has recorded them.
+    relied_on: Vec<(u32, i64)>,
 }
 
 impl Both {
     fn of(writer: &Writer<'_>, own: &Recorded, theirs: &Recorded, members: &Members) -> Result<Self, HistoryError> {
-        let mut both = Self { numbers: HashMap::new(), recorded: Vec::new(), away: Vec::new() };
+        let mut both = Self::default();
         for node in theirs.0.iter().filter(|node| node.node_id.is_some()) {
             let member = members.find(node);
             let (number, own) = match own.0.iter().find(|own| own.node_id == node.node_id) {
-                Some(own) => (own.number, own.until_ms),
+                Some(own) => (own.number, own.until_ms.filter(|until| *until > 0)),
                 None => (writer.add_node(node, member.is_some())?, None),
             };
             both.numbers.insert(node.number, number);
             let Some(theirs) = node.until_ms else { continue };
-            let mut own = own.unwrap_or_default();
-            if own < theirs && (own == 0 || member.is_none_or(|node| node.is_failing())) {
-                own = theirs;
-                both.away.push((number, theirs));
+            let in_cluster = |ms: i64| ms.saturating_sub(member.map_or(0, |node| node.ahead_ms(members.clock)));
+            if both.progress.add(in_cluster(theirs), own.map(in_cluster), member.is_some_and(|node| !node.is_failing()))
+            {
+                both.relied_on.push((number, theirs));
             }
-            let ahead_ms = member.map_or(0, |node| node.ahead_ms(members.clock));
-            both.recorded.push((theirs.saturating_sub(ahead_ms), own.saturating_sub(ahead_ms)));
         }
         Ok(both)
     }
 
-    /// Whether this daemon will not record anything that the other one has from before `end`. It would count twice.
-    fn is_settled(&self, end: i64) -> bool {
-        self.recorded.iter().all(|&(theirs, own)| own >= theirs.min(end))
-    }
-
-    /// `None` if one of these nodes has no id. Then nobody knows which one it is.
-    fn own_numbers(&self, theirs: &[u32]) -> Option<BTreeSet<u32>> {
-        theirs.iter().map(|node| self.numbers.get(node).copied()).collect()
+    /// Ascending. `None` if one of these nodes has no id.
+    fn own_numbers(&self, theirs: &[u32]) -> Option<Vec<u32>> {
+        let numbers: BTreeSet<u32> =
+            theirs.iter().map(|node| self.numbers.get(node).copied()).collect::<Option<_>>()?;
+        Some(numbers.into_iter().collect())
     }
 }
 
@@ -305,7 +268,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        history::{History, NodeEventKind, Rows, Wanted, tests::member},
+        history::{History, Leader, NodeEventKind, Rows, Wanted, tests::member},
         matrix::Sum,
     };
 
@@ -368,12 +331,13 @@ mod tests {
     /// Copies as daemons do it. Returns how many columns were taken.
     fn copy(from: &History, to: &History, members: &[u32]) -> usize {
         let json = serde_json::to_vec(&from.store().inventory().unwrap()).unwrap();
-        let missed = to.store().inventory().unwrap().missed(&serde_json::from_slice(&json).unwrap(), START);
-        let take = |group| {
+        let missed =
+            to.store().inventory().unwrap().differences(&serde_json::from_slice(&json).unwrap(), &HashSet::new());
+        let take = |(group, _)| {
             let json = serde_json::to_vec(&from.store().copy(group).unwrap()).unwrap();
             let nodes = members.iter().map(|node| member(*node)).collect();
             let members = Members { nodes, clock: Clock::read(end(1000), Duration::ZERO) };
-            to.store().take_over(group, serde_json::from_slice(&json).unwrap(), &members).unwrap()
+            to.store().take_over(group, serde_json::from_slice(&json).unwrap(), &members).unwrap().columns
         };
         missed.into_iter().map(take).sum()
     }
@@ -394,7 +358,7 @@ mod tests {
             prop_assert_eq!(copy(&their_history, &own, &members), 0);
             let copied = read(&own, before.len());
             for (before, copied) in before.iter().zip(&copied) {
-                prop_assert!(before.is_subset(copied));
+                prop_assert!(before.len() <= copied.len());
             }
             // Then the nodes are asked for what is not recorded yet.
             let recorded = own.store().recorded(Counted::Writes).unwrap();
@@ -420,14 +384,41 @@ mod tests {
     }
 
     #[test]
-    fn a_column_that_lacks_a_part_of_its_time_is_not_taken() {
-        let ((_own, own), (_theirs, theirs)) =
-            (daemon([1, 2, 3], &[BTreeSet::from([1, 3])]), daemon([1, 2, 3], &[BTreeSet::new()]));
+    fn copies_in_any_order_give_the_columns_with_most_nodes() {
+        let mut random = fastrand::Rng::with_seed(1);
+        let mut any = || (0..70).map(|_| (1..4).filter(|_| random.bool()).collect()).collect::<Vec<BTreeSet<u32>>>();
+        let all = [any(), any(), any()];
+        let merged = [[0, 1, 2], [1, 2, 0], [2, 1, 0]].map(|order| {
+            let [own, others @ ..] = order.map(|place| daemon([3, 1, 2], &all[place]));
+            for (_, other) in others.iter().chain(&others) {
+                copy(other, &own.1, &[]);
+            }
+            read(&own.1, 70)
+        });
+        assert!(merged.iter().all(|columns| *columns == merged[0]));
+        for (place, nodes) in merged[0].iter().enumerate() {
+            assert_eq!(Some(nodes.len()), all.iter().map(|columns| columns[place].len()).max());
+        }
+    }
+
+    #[test]
+    fn of_two_copies_with_all_nodes_the_one_that_lacks_a_part_of_its_time_loses() {
+        let all = [BTreeSet::from([1, 2, 3])];
+        let ((_own, own), (_theirs, theirs)) = (daemon([1, 2, 3], &all), daemon([1, 2, 3], &[BTreeSet::new()]));
         let row = RowMeta { bucket_id: "route:0".to_owned(), ..RowMeta::default() };
-        let column = Table::column(end(0), vec![1, 2, 3], [(row, 7)]);
-        theirs.store().add(Counted::Writes, STEP_MS, &column, &[]).unwrap();
-        assert_eq!(copy(&theirs, &own, &[]), 0);
-        assert_eq!(read(&own, 1), [BTreeSet::from([1, 3])]);
+        theirs.store().add(Counted::Writes, STEP_MS, &Table::column(end(0), vec![1, 2, 3], [(row, 7)]), &[]).unwrap();
+        assert_eq!([copy(&theirs, &own, &[]), copy(&own, &theirs, &[])], [0, 1]);
+        assert_eq!(read(&theirs, 1), all);
+    }
+
+    #[test]
+    fn nothing_is_copied_from_before_the_retention_or_over_columns_of_another_width() {
+        let all = vec![BTreeSet::from([1, 2, 3]); 40];
+        let ((_own, own), (_theirs, theirs)) = (daemon([1, 2, 3], &[BTreeSet::new()]), daemon([1, 2, 3], &all));
+        let wide = Table { ends: vec![end(39)], ..column(0, &all[0], |node| node) };
+        own.store().add(Counted::Writes, 10 * STEP_MS, &wide, &[]).unwrap();
+        own.store().apply_keep(Duration::from_mins(25), 1, end(39)).unwrap();
+        assert_eq!(copy(&theirs, &own, &[]), (14..30).len());
     }
 
     #[test]
@@ -441,9 +432,11 @@ mod tests {
         own.store().add_facts(&[event(9, left), event(21, joined), event(30, restarted)], &[]).unwrap();
         for _ in 0..2 {
             let inventory = theirs.store().inventory().unwrap();
-            own.store().copy_facts(&inventory, START).unwrap();
+            own.store().copy_facts(&inventory).unwrap();
             let known = own.store().inventory().unwrap();
-            assert_eq!(known.events, [event(1, left), event(20, joined), event(30, restarted)]);
+            let told = own.store().events(0..=i64::MAX).unwrap();
+            assert_eq!(told, [event(1, left), event(20, joined), event(30, restarted)]);
+            assert_eq!(known.events.len(), 5);
             assert_eq!(known.leaders, leaders);
         }
     }

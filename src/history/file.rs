@@ -12,11 +12,13 @@ use std::{
 };
 
 use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension, TransactionBehavior, params};
+use url::Url;
 
 use super::{
     MIN_FREE, TIMES,
     codec::{Packed, Unreadable},
     ranges::Ranges,
+    retention::Retention,
     space::{Reserve, free_bytes},
     upkeep::start_of_part,
 };
@@ -28,6 +30,8 @@ use crate::{
 
 /// The version of the tables. A file with a higher one was written by a newer program.
 const VERSION: i64 = 1;
+
+const FILE: &str = "history.db";
 
 /// How many columns a part can have.
 pub(super) const COLUMNS_PER_PART: i64 = 60;
@@ -139,6 +143,9 @@ pub(crate) struct Store {
     /// Where each series began when nodes had nothing older.
     firsts: BTreeMap<&'static str, i64>,
     pub(super) reserve: Reserve,
+    pub(super) retention: Retention,
+    /// The value of `history.max_size` for which data was deleted before its time.
+    pub(super) deleted_for: Option<u64>,
     pub(super) path: PathBuf,
     /// Nobody else can read the file, because there was no space for the index that processes share.
     pub(super) is_exclusive: bool,
@@ -152,7 +159,7 @@ impl Store {
         let failed = |error| HistoryError::Folder { folder: folder.to_owned(), error };
         fs::create_dir_all(folder).map_err(failed)?;
         let lock = lock(folder)?;
-        let path = folder.join("history.db");
+        let path = folder.join(FILE);
         let reserve = Reserve::beside(&path);
         // The lock file has a byte once there is a history.
         let had_history = lock.metadata().is_ok_and(|lock| lock.len() > 0);
@@ -200,6 +207,8 @@ impl Store {
             has_unused_ranges: true,
             firsts: BTreeMap::new(),
             reserve,
+            retention: Retention::default(),
+            deleted_for: None,
             path,
             is_exclusive,
             _lock: lock,
@@ -251,22 +260,27 @@ impl Store {
     /// Since when everything is recorded that nodes counted, Unix milliseconds. What was before is deleted, or was never there.
     pub(crate) fn complete_since(&self, counted: Counted) -> Result<Option<i64>, HistoryError> {
         let part = format!("{COLUMNS_PER_PART} * step_ms");
-        let oldest = format!("SELECT min((first_ms - 1) / ({part}) * {part}) FROM part WHERE series = ?1");
-        Ok(self.db.prepare_cached(&oldest)?.query_row([counted.as_str()], |row| row.get(0))?)
+        let oldest =
+            format!("SELECT min((first_ms - 1) / ({part}) * {part}) FROM part WHERE series = ?1 AND last_ms > ?2");
+        let shown = params![counted.as_str(), self.hidden_until_ms()];
+        Ok(self.db.prepare_cached(&oldest)?.query_row(shown, |row| row.get(0))?)
     }
 
     /// The end of the oldest and of the newest column, Unix milliseconds. `None` if nothing is stored.
     pub(crate) fn times(&self) -> Result<Option<(i64, i64)>, HistoryError> {
-        let mut select = self.db.prepare_cached("SELECT min(first_ms), max(last_ms) FROM part")?;
-        let times = select.query_row([], |row| Ok(row.get::<_, Option<i64>>(0)?.zip(row.get(1)?)))?;
+        let mut select = self.db.prepare_cached("SELECT min(first_ms), max(last_ms) FROM part WHERE last_ms > ?1")?;
+        let times =
+            select.query_row([self.hidden_until_ms()], |row| Ok(row.get::<_, Option<i64>>(0)?.zip(row.get(1)?)))?;
         Ok(times)
     }
 
     /// How much time is recorded, milliseconds. Gaps don't count.
     pub(crate) fn covered_ms(&self) -> Result<i64, HistoryError> {
-        let parts = "SELECT first_ms - step_ms, last_ms FROM part WHERE series = ?1 ORDER BY first_ms";
+        let parts = "SELECT first_ms - step_ms, last_ms FROM part WHERE series = ?1 AND last_ms > ?2 ORDER BY first_ms";
         let mut select = self.db.prepare_cached(parts)?;
-        let parts = select.query_map([Counted::Writes.as_str()], |row| Ok((row.get(0)?, row.get(1)?)))?;
+        let parts = select.query_map(params![Counted::Writes.as_str(), self.hidden_until_ms()], |row| {
+            Ok((row.get(0)?, row.get(1)?))
+        })?;
         let (mut covered, mut until) = (0, i64::MIN);
         for part in parts {
             let (from, to): (i64, i64) = part?;
@@ -419,6 +433,22 @@ fn connect(path: &Path, is_exclusive: bool) -> Result<Connection, HistoryError> 
     }
     let version: i64 = db.pragma_query_value(None, "user_version", |row| row.get(0))?;
     if version > VERSION { Err(HistoryError::Newer(path.to_owned())) } else { Ok(db) }
+}
+
+/// Opens the file in `folder` without changing anything there, whether a daemon uses it or not.
+pub(super) fn open_to_read(folder: &Path) -> Result<Connection, HistoryError> {
+    let path = std::path::absolute(folder.join(FILE)).unwrap_or_default();
+    let mut url = Url::from_file_path(&path).map_err(|()| HistoryError::Foreign(path.clone()))?;
+    // Otherwise, SQLite would make the log, and the daemon might not be allowed to write to it.
+    url.set_query(Some("immutable=1").filter(|_| !path.with_extension("db-wal").exists()));
+    let db = Connection::open_with_flags(url.as_str(), OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI)?;
+    db.busy_timeout(Duration::from_secs(1))?;
+    Ok(db)
+}
+
+/// The size of the file in `folder`, without its log. Bytes.
+pub(crate) fn file_size(folder: &Path) -> Option<u64> {
+    fs::metadata(folder.join(FILE)).ok().map(|file| file.len())
 }
 
 /// Looks for damage in the whole file. This takes about as long as reading it, which can be minutes. Therefore it has a

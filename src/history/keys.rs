@@ -7,7 +7,10 @@ use std::{
     sync::Arc,
 };
 
-use crate::matrix::{RowMeta, Table};
+use crate::{
+    elastickv::Kind,
+    matrix::{RowMeta, Table},
+};
 
 /// The bucket id of the row for all other keys of a range begins with this.
 const OTHER_KEYS: &str = "other:";
@@ -29,6 +32,16 @@ pub(crate) fn other_keys(key: &RowMeta) -> RowMeta {
         route_count: *route_count,
         ..RowMeta::default()
     }
+}
+
+/// The end of the last column with keys that a version before `83463ee` has recorded. It counted stored writes, and gave a key the
+/// label of its range instead of its type.
+pub(super) fn counts_stored_writes(table: &Table) -> Option<i64> {
+    let is_earlier = |meta: &RowMeta| is_key(meta) && meta.label.as_deref().and_then(Kind::parse).is_none();
+    let rows = table.rows.iter().enumerate().filter(|(_, meta)| is_earlier(meta));
+    rows.filter_map(|(row, _)| table.counts(row).iter().rposition(|count| *count > 0))
+        .max()
+        .map(|last| table.ends[last])
 }
 
 /// How hot each key was at its hottest time: its part of all requests in a column, in millionths. A key that is hot for some

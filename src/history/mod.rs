@@ -7,20 +7,24 @@
 //! 1. `codec` packs a [`Table`](crate::matrix::Table) for the file, and `file` stores it. `ranges` has the descriptions of its
 //!    rows.
 //! 2. `nodes` knows up to where each node is recorded. So no window is stored twice, and none is forgotten.
-//!    `notes` has what people noted.
+//!    `leaders` knows who led. `notes` stores what people noted, a `note_set`.
 //! 3. `answer` joins the file with the nodes' newest windows, and keeps the hottest rows.
-//! 4. `copies` takes over from other daemons what this one has missed.
-//! 5. `upkeep` packs, makes old data coarser, and deletes. `space` keeps the limit on the disk. `keys` limits the number of
-//!    user keys.
+//! 4. `copies` takes in what other daemons have recorded. `inventory` tells what that is, and which copy is better.
+//! 5. `upkeep` packs, downsamples and deletes. `retention` says what is too old, and `space` keeps the limit on the disk. `keys`
+//!    limits the number of user keys.
 
 mod answer;
 mod codec;
 mod copies;
 mod file;
+mod inventory;
 mod keys;
+mod leaders;
 mod nodes;
+mod note_set;
 mod notes;
 mod ranges;
+mod retention;
 mod space;
 #[cfg(test)]
 mod speed;
@@ -40,11 +44,16 @@ use std::{
 use async_std::task;
 
 pub(crate) use answer::{Answer, Live, Rows, Wanted};
-pub(crate) use copies::{Copied, Inventory, Members};
-pub(crate) use file::{Counted, HistoryError, Store};
+pub(crate) use copies::{Copied, Members, Taken};
+pub(crate) use file::{Counted, HistoryError, Store, file_size};
+pub(crate) use inventory::{Fingerprint, Inventory};
+#[cfg(test)]
+pub(crate) use inventory::{Progress, Quality, better_columns};
 pub(crate) use keys::{is_key, other_keys};
-pub(crate) use nodes::{Event, Leader, NodeEventKind, Recorded, Roster};
-pub(crate) use notes::{Notes, UserNote};
+pub(crate) use leaders::Leader;
+pub(crate) use nodes::{Event, NodeEventKind, Recorded, Roster};
+pub(crate) use note_set::{NOTE_IDS, NoteSet, Notes, UserNote};
+pub(crate) use retention::{CutOff, preview};
 pub(crate) use upkeep::Group;
 
 /// Nodes and callers can send any time. The history has only these, until the year 37,000. So sums can't overflow. Unix
@@ -59,9 +68,6 @@ pub(crate) const BYTES_PER_CELL: u64 = 32;
 
 /// With so much free space, the disk is not full any more. Bytes.
 const MIN_FREE: u64 = 1 << 20;
-
-/// What is copied from other daemons leaves so much space on the disk to new windows. Bytes.
-const SPACE_FOR_NEW: u64 = 64 << 20;
 
 /// The open history.
 pub(crate) struct History {
@@ -138,7 +144,7 @@ impl History {
 
     /// Whether the disk has space for more than new windows.
     pub(crate) fn has_space(&self) -> bool {
-        space::free_bytes(&self.path) > SPACE_FOR_NEW
+        space::has_spare_space(&self.path)
     }
 
     /// What is wrong with the file in the folder.

@@ -3,13 +3,16 @@
 //! Nodes end their windows one after the other, so one time for each node and series is enough. A node that was away is
 //! asked for everything after this time. So nothing is missing, and nothing is counted twice.
 
-use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
+use std::{collections::HashMap, ops::RangeInclusive, sync::Arc};
 
-use rusqlite::{OptionalExtension, params};
+use rusqlite::params;
 use serde::{Deserialize, Serialize};
 
-use super::file::{Counted, HistoryError, Store, Writer};
-use crate::{matrix::Table, nodes::Node, words::words};
+use super::{
+    file::{Counted, HistoryError, Store, Writer},
+    leaders::Leader,
+};
+use crate::{nodes::Node, words::words};
 
 words! {
     /// What happened to a node.
@@ -33,16 +36,6 @@ pub(crate) struct Event {
     pub(crate) what: NodeEventKind,
 }
 
-/// Who led a Raft group in a term.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Leader {
-    pub(crate) raft_group_id: u64,
-    #[serde(rename = "leader_term")]
-    pub(crate) term: u64,
-    /// The id of the node.
-    pub(crate) node: String,
-}
-
 /// So long after its start, a daemon knows all nodes. Milliseconds.
 const BEGINNING_MS: i64 = 600_000;
 
@@ -61,6 +54,11 @@ pub(super) struct RecordedNode {
 }
 
 impl Recorded {
+    /// The id of each node that has one, by its number.
+    pub(super) fn ids(&self) -> HashMap<u32, &str> {
+        self.0.iter().filter_map(|node| Some((node.number, node.node_id.as_deref()?))).collect()
+    }
+
     /// The end of the last stored window of `node` by its own clock, Unix milliseconds. `None` if nothing is stored.
     pub(crate) fn until(&self, node: &Node) -> Option<i64> {
         self.find(node)?.until_ms
@@ -161,12 +159,24 @@ fn has_told_id(node: &Node) -> bool {
 }
 
 impl Store {
-    /// What happened in this time range, the oldest first.
+    /// What happened in this time range, the oldest first. Each daemon notes at its own time that a node has joined or left. The
+    /// first one is right.
     pub(super) fn events(&self, times: RangeInclusive<i64>) -> Result<Vec<Event>, HistoryError> {
+        let (mut events, mut last) = (self.all_events()?, HashMap::new());
+        events.retain(|Event { unix_ms, node, what }| {
+            let is_new = *what == NodeEventKind::Restarted || last.insert(node.clone(), *what) != Some(*what);
+            is_new && times.contains(unix_ms)
+        });
+        Ok(events)
+    }
+
+    /// What any daemon has noted within the retention, the oldest first.
+    pub(super) fn all_events(&self) -> Result<Vec<Event>, HistoryError> {
         let mut select = self.db.prepare_cached(
-            "SELECT unix_ms, node, event FROM event WHERE unix_ms BETWEEN ?1 AND ?2 ORDER BY unix_ms",
+            "SELECT unix_ms, node, event FROM event WHERE unix_ms >= ?1 AND event IN ('joined', 'left', 'restarted')
+             ORDER BY unix_ms, rowid",
         )?;
-        let events = select.query_map([times.start(), times.end()], |row| {
+        let events = select.query_map([self.kept_from_ms()], |row| {
             let word: String = row.get(2)?;
             let what = NodeEventKind::parse(&word);
             Ok(what.map(|what| Event {
@@ -192,14 +202,6 @@ impl Store {
         Ok(Roster { recorded, former, changes: changes.collect::<Result<_, _>>()? })
     }
 
-    /// Who led this Raft group in this term, if that is known.
-    pub(crate) fn leader(&self, raft_group_id: u64, term: u64) -> Result<Option<Leader>, HistoryError> {
-        let mut select =
-            self.db.prepare_cached("SELECT node FROM leader WHERE raft_group_id = ?1 AND leader_term = ?2")?;
-        let node = select.query_row([raft_group_id.cast_signed(), term.cast_signed()], |row| row.get(0)).optional()?;
-        Ok(node.map(|node| Leader { raft_group_id, term, node }))
-    }
-
     /// What is stored of each node.
     pub(crate) fn recorded(&self, counted: Counted) -> Result<Recorded, HistoryError> {
         let mut select = self.db.prepare_cached(
@@ -218,22 +220,6 @@ impl Store {
     /// Notes who is a member of the cluster now. Those that joined or left since the last time become events.
     pub(crate) fn set_members(&mut self, members: &[Arc<Node>], now_ms: i64) -> Result<(), HistoryError> {
         self.change(|writer| writer.set_members(members, now_ms))
-    }
-
-    /// The newest term of each Raft group in `table`, if its leader is not known.
-    pub(crate) fn unknown_terms(&self, table: &Table) -> Result<BTreeMap<u64, u64>, HistoryError> {
-        let mut newest: BTreeMap<u64, u64> = BTreeMap::new();
-        for note in table.notes.iter().filter(|note| note.group != 0 && note.term != 0) {
-            let term = newest.entry(note.group).or_default();
-            *term = note.term.max(*term);
-        }
-        let mut unknown = BTreeMap::new();
-        for (group, term) in newest {
-            if self.leader(group, term)?.is_none() {
-                unknown.insert(group, term);
-            }
-        }
-        Ok(unknown)
     }
 
     /// Stores events and leaders.
@@ -268,6 +254,7 @@ impl Writer<'_> {
                 }
                 (true, false) if !is_unclear => {
                     change(node_id.clone(), NodeEventKind::Left, "UPDATE node SET is_member = 0 WHERE node_id = ?1")?;
+                    self.retire(node_id, now_ms)?;
                 }
                 _ => {}
             }
@@ -293,13 +280,6 @@ impl Writer<'_> {
     fn add_event(&self, Event { unix_ms, node, what }: &Event) -> Result<(), HistoryError> {
         let mut insert = self.db.prepare_cached("INSERT INTO event (unix_ms, node, event) VALUES (?1, ?2, ?3)")?;
         insert.execute(params![unix_ms, node, what.as_str()])?;
-        Ok(())
-    }
-
-    /// Notes who leads a Raft group in a term. The first leader that was seen in a term stays: a term has only one.
-    fn add_leader(&self, Leader { raft_group_id, term, node }: &Leader) -> Result<(), HistoryError> {
-        let mut insert = self.db.prepare_cached("INSERT OR IGNORE INTO leader VALUES (?1, ?2, ?3)")?;
-        insert.execute(params![raft_group_id.cast_signed(), term.cast_signed(), node])?;
         Ok(())
     }
 

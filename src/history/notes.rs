@@ -1,137 +1,115 @@
-//! Notes of people, such as "Deployed 4.2".
+//! Stores the notes of people, such as "Deployed 4.2".
 //!
-//! A note is an event, with its text in the column `node`. So a file of a released version needs no new table, which could
-//! not be made on a full disk. And released versions skip events that they don't know, so they can open a file with notes.
+//! A note is an event, with its text in the column `node` and its number as `rowid`. So a file of a released version needs no new
+//! table, which could not be made on a full disk, and that version still finds its notes.
 
-use std::ops::Range;
+use std::{collections::HashMap, ops::Range};
 
-use rusqlite::{OptionalExtension, params};
-use serde::{Deserialize, Serialize};
+use rusqlite::{Connection, params};
 
 use super::{
-    TIMES,
-    file::{HistoryError, Store, Writer},
+    file::{HistoryError, Store},
+    note_set::{Entry, NoteSet, UserNote},
 };
 
-/// Most notes of an answer.
-const MAX_NOTES: i64 = 1000;
-
-/// What somebody did, and when.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct UserNote {
-    pub(crate) id: i64,
-    pub(crate) unix_ms: i64,
-    pub(crate) text: String,
+/// The notes in the file, and the row of each entry.
+struct StoredNotes {
+    set: NoteSet,
+    rows: HashMap<Entry, i64>,
 }
 
-/// All notes of a daemon.
-#[derive(Debug, Default, Serialize, Deserialize)]
-#[expect(clippy::struct_field_names, reason = "the HTTP API has this name")]
-pub(crate) struct Notes {
-    pub(crate) notes: Vec<UserNote>,
-    /// Whether the caller may add and delete notes.
-    #[serde(default)]
-    pub(crate) may_write: bool,
-    /// What was deleted. Only other daemons get this. Of each text, there is only the checksum.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) deleted: Vec<UserNote>,
-}
-
-impl UserNote {
-    fn is_same(&self, other: &Self) -> bool {
-        (self.unix_ms, &self.text) == (other.unix_ms, &other.text)
+impl StoredNotes {
+    fn read(db: &Connection) -> Result<Self, HistoryError> {
+        let select = "SELECT rowid, unix_ms, node, event FROM event WHERE event IN ('note', 'deleted', 'number')";
+        let mut select = db.prepare_cached(select)?;
+        let all = select.query_map([], |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?, row.get(3)?)))?;
+        let all: Vec<(i64, i64, String, String)> = all.collect::<Result<_, _>>()?;
+        let (numbers, notes): (Vec<_>, Vec<_>) = all.into_iter().partition(|(.., event)| event == "number");
+        let number = |(_, unix_ms, text, _): (i64, i64, String, String)| {
+            let (row, number) = text.split_once(' ')?;
+            Some(((row.parse().ok()?, unix_ms), number.parse().ok()?))
+        };
+        let numbers: HashMap<(i64, i64), i64> = numbers.into_iter().filter_map(number).collect();
+        let mut stored = Self { set: NoteSet::default(), rows: HashMap::new() };
+        for (row, unix_ms, text, event) in notes {
+            let is_deleted = event == "deleted";
+            let checksum = if is_deleted { text.parse().unwrap_or_default() } else { crc32fast::hash(text.as_bytes()) };
+            let number = numbers.get(&(row, unix_ms)).copied().unwrap_or(row);
+            stored.rows.insert(Entry { unix_ms, checksum, number }, row);
+            stored.set.insert(UserNote { id: number, unix_ms, text }, is_deleted);
+        }
+        Ok(stored)
     }
 
-    /// Whether this is what is left of `note`.
-    fn was(&self, note: &Self) -> bool {
-        (self.unix_ms, &self.text) == (note.unix_ms, &checksum(&note.text))
+    fn write(&self, db: &Connection, entry: Entry, text: Option<String>) -> Result<(), HistoryError> {
+        let Entry { unix_ms, checksum, number } = entry;
+        let (text, event) = text.map_or_else(|| (checksum.to_string(), "deleted"), |text| (text, "note"));
+        if let Some(row) = self.rows.get(&entry) {
+            db.execute("UPDATE event SET node = ?2, event = ?3 WHERE rowid = ?1", params![row, text, event])?;
+            return Ok(());
+        }
+        let mut insert =
+            db.prepare_cached("INSERT OR IGNORE INTO event (rowid, unix_ms, node, event) VALUES (?1, ?2, ?3, ?4)")?;
+        if insert.execute(params![number, unix_ms, text, event])? == 0 {
+            // Something else has this row, so one more event tells the number.
+            insert.execute(params![None::<i64>, unix_ms, text, event])?;
+            insert.execute(params![None::<i64>, unix_ms, format!("{} {number}", db.last_insert_rowid()), "number"])?;
+        }
+        Ok(())
     }
 }
 
-fn checksum(text: &str) -> String {
-    crc32fast::hash(text.as_bytes()).to_string()
+/// How many notes are about the time before this one.
+pub(super) fn count_before(db: &Connection, unix_ms: i64) -> Result<usize, HistoryError> {
+    Ok(StoredNotes::read(db)?.set.listed(&(0..unix_ms)).len())
 }
 
 impl Store {
-    /// The notes about this time, the oldest first. If there are too many, the newest ones.
+    /// The notes about this time, the oldest first.
     pub(crate) fn notes(&self, times: &Range<i64>) -> Result<Vec<UserNote>, HistoryError> {
-        self.notes_that_are("note", times)
+        Ok(StoredNotes::read(&self.db)?.set.listed(&(times.start.max(self.kept_from_ms())..times.end)))
     }
 
-    /// What is left of deleted notes.
-    pub(crate) fn deleted_notes(&self) -> Result<Vec<UserNote>, HistoryError> {
-        self.notes_that_are("deleted", &TIMES)
+    /// All notes within the retention, and their tombstones.
+    pub(crate) fn note_set(&self) -> Result<NoteSet, HistoryError> {
+        let mut kept = NoteSet::default();
+        kept.merge(&StoredNotes::read(&self.db)?.set, self.kept_from_ms());
+        Ok(kept)
     }
 
-    fn notes_that_are(&self, what: &str, times: &Range<i64>) -> Result<Vec<UserNote>, HistoryError> {
-        let mut select = self.db.prepare_cached(
-            "SELECT rowid, unix_ms, node FROM event WHERE event = ?1 AND unix_ms >= ?2 AND unix_ms < ?3
-             ORDER BY unix_ms DESC, rowid DESC LIMIT ?4",
-        )?;
-        let notes = select.query_map(params![what, times.start, times.end, MAX_NOTES], |row| {
-            Ok(UserNote { id: row.get(0)?, unix_ms: row.get(1)?, text: row.get(2)? })
-        })?;
-        let mut notes = notes.collect::<Result<Vec<_>, _>>()?;
-        notes.reverse();
-        Ok(notes)
-    }
-
-    /// A note that is there already is not added again: another daemon may send it twice.
-    pub(crate) fn add_note(&self, unix_ms: i64, text: String) -> Result<UserNote, HistoryError> {
-        let known = self.notes(&(unix_ms..unix_ms.saturating_add(1)))?;
-        if let Some(known) = known.into_iter().find(|known| known.text == text) {
-            return Ok(known);
+    /// Stores what `edit` changes, all of it or nothing.
+    pub(crate) fn edit_notes<T>(&mut self, edit: impl FnOnce(&mut NoteSet) -> T) -> Result<T, HistoryError> {
+        let stored = StoredNotes::read(&self.db)?;
+        let mut set = stored.set.clone();
+        let result = edit(&mut set);
+        let news = set.news_for(&stored.set).0;
+        // Daemons compare their notes all the time, also on a full disk.
+        if !news.is_empty() {
+            self.change(|writer| news.into_iter().try_for_each(|(entry, text)| stored.write(writer.db, entry, text)))?;
         }
-        self.add_event(unix_ms, &text, "note")?;
-        Ok(UserNote { id: self.db.last_insert_rowid(), unix_ms, text })
-    }
-
-    /// Returns whether there was such a note.
-    pub(crate) fn delete_note(&self, id: i64) -> Result<bool, HistoryError> {
-        let select = "SELECT node FROM event WHERE rowid = ?1 AND event = 'note'";
-        let text: Option<String> = self.db.query_row(select, [id], |row| row.get(0)).optional()?;
-        let Some(text) = text else { return Ok(false) };
-        // The row stays until it is too old: otherwise, the next note could get the same id, and other daemons would bring this one back.
-        let update = "UPDATE event SET event = 'deleted', node = ?2 WHERE rowid = ?1";
-        self.db.execute(update, params![id, checksum(&text)])?;
-        Ok(true)
-    }
-
-    /// Takes over the notes of the daemon that numbers them. Returns what that one does not know yet: notes, and the ids of deleted
-    /// ones.
-    pub(crate) fn copy_notes(&mut self, theirs: &Notes) -> Result<(Vec<UserNote>, Vec<i64>), HistoryError> {
-        let (own, own_deleted) = (self.notes(&TIMES)?, self.deleted_notes()?);
-        for deleted in theirs.deleted.iter().filter(|deleted| !own_deleted.iter().any(|own| own.is_same(deleted))) {
-            match own.iter().find(|own| deleted.was(own)) {
-                Some(own) => drop(self.delete_note(own.id)?),
-                None => self.add_event(deleted.unix_ms, &deleted.text, "deleted")?,
-            }
-        }
-        let was_deleted = |note: &&UserNote| own_deleted.iter().any(|deleted| deleted.was(note));
-        let (deleted, copied): (Vec<_>, Vec<_>) = theirs.notes.iter().partition(was_deleted);
-        let is_new = |note: &&UserNote| !own.iter().any(|own| own.id == note.id && own.is_same(note));
-        self.change(|writer| copied.into_iter().filter(is_new).try_for_each(|note| writer.copy_note(note)))?;
-        let is_known = |own: &UserNote| {
-            theirs.notes.iter().any(|note| note.is_same(own)) || theirs.deleted.iter().any(|note| note.was(own))
-        };
-        Ok((own.into_iter().filter(|own| !is_known(own)).collect(), deleted.into_iter().map(|note| note.id).collect()))
-    }
-
-    fn add_event(&self, unix_ms: i64, text: &str, what: &str) -> Result<(), HistoryError> {
-        let insert = "INSERT INTO event (unix_ms, node, event) VALUES (?1, ?2, ?3)";
-        self.db.execute(insert, params![unix_ms, text, what])?;
-        Ok(())
+        Ok(result)
     }
 }
 
-impl Writer<'_> {
-    /// Stores a note with its own id. What has this id gets another one.
-    fn copy_note(&self, UserNote { id, unix_ms, text }: &UserNote) -> Result<(), HistoryError> {
-        let before = "DELETE FROM event WHERE event = 'note' AND unix_ms = ?1 AND node = ?2";
-        self.db.execute(before, params![unix_ms, text])?;
-        self.db.execute("UPDATE event SET rowid = (SELECT max(rowid) + 1 FROM event) WHERE rowid = ?1", [id])?;
-        let insert = "INSERT INTO event (rowid, unix_ms, node, event) VALUES (?1, ?2, ?3, 'note')";
-        self.db.execute(insert, params![id, unix_ms, text])?;
-        Ok(())
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history::{History, TIMES};
+
+    #[test]
+    fn notes_with_the_same_number_are_read_as_they_were_stored() {
+        let folder = tempfile::tempdir().unwrap();
+        let history = History::open(folder.path(), None).unwrap();
+        let mut store = history.store();
+        for (number, text) in [(1, "a"), (1, "b"), (2, "c"), (3, "d"), (1 << 50, "e")] {
+            store.edit_notes(|notes| notes.add(number, 1000, text.to_owned())).unwrap();
+        }
+        let delete = |notes: &mut NoteSet| {
+            assert!(notes.delete(notes.find(1000, "b").unwrap().id) && notes.delete(2));
+            notes.clone()
+        };
+        assert_eq!(store.edit_notes(delete).unwrap(), store.note_set().unwrap());
+        let texts: Vec<_> = store.notes(&TIMES).unwrap().into_iter().map(|note| note.text).collect();
+        assert_eq!(texts, ["d", "e", "a"]);
     }
 }

@@ -31,6 +31,7 @@ CREATE TABLE leader (
     raft_group_id INTEGER NOT NULL, leader_term INTEGER NOT NULL, node TEXT NOT NULL, PRIMARY KEY (raft_group_id, leader_term)
 ) STRICT, WITHOUT ROWID;
 
--- When a node joined, left or restarted. If the event is `note`, somebody noted the text in `node`.
+-- When a node joined, left or restarted. If the event is `note`, somebody noted the text in `node`. `notes.rs`, `leaders.rs` and
+-- `retention.rs` describe the other events.
 CREATE TABLE event (unix_ms INTEGER NOT NULL, node TEXT NOT NULL, event TEXT NOT NULL) STRICT;
 CREATE INDEX event_by_time ON event (unix_ms);

@@ -85,6 +85,11 @@ impl Store {
         result
     }
 
+    /// Whether this value of `history.max_size` has deleted data that `history.keep` would have kept.
+    pub(crate) fn is_limited_by(&self, max_size: u64) -> bool {
+        self.deleted_for == Some(max_size)
+    }
+
     fn free_some(&mut self, oldest: i64, max_size: u64) -> Result<bool, HistoryError> {
         let started = Instant::now();
         // What is free in the file is used again. Without this distance, the limit would be reached again at once.
@@ -100,6 +105,7 @@ impl Store {
                 break;
             }
             self.has_unused_ranges = true;
+            self.deleted_for = Some(max_size).filter(|_| excess > 0).or(self.deleted_for);
             if started.elapsed() > MAX_TIME {
                 return Ok(true);
             }
@@ -177,6 +183,12 @@ impl Store {
 pub(super) fn free_bytes(path: &Path) -> u64 {
     let folder = path.parent().unwrap_or(path);
     statvfs(folder).map_or(0, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+/// Whether the disk has space for more than new windows. These get 64 MiB, a week of 1,024 busy ranges, or a quarter of a small disk.
+pub(super) fn has_spare_space(path: &Path) -> bool {
+    let disk = statvfs(path.parent().unwrap_or(path)).map_or(0, |disk| disk.f_blocks.saturating_mul(disk.f_frsize));
+    free_bytes(path) > (disk / 4).min(64 << 20)
 }
 
 fn length(path: &Path) -> u64 {

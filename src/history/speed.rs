@@ -164,12 +164,12 @@ fn thirty_days_of_minutes() {
     let (mut sent, mut longest, mut taken) = (0, Duration::ZERO, 0);
     let copying = time(|| {
         let (own, theirs) = (copy.store().inventory().unwrap(), history.store().inventory().unwrap());
-        for group in own.missed(&theirs, START) {
+        for (group, _) in own.differences(&theirs, &std::collections::HashSet::new()) {
             let mut json = Vec::new();
             longest = longest.max(time(|| json = serde_json::to_vec(&history.store().copy(group).unwrap()).unwrap()));
             sent += json.len() as u64;
             let members = Members { nodes: members.clone(), clock: Clock::read(END, Duration::ZERO) };
-            taken += copy.store().take_over(group, serde_json::from_slice(&json).unwrap(), &members).unwrap();
+            taken += copy.store().take_over(group, serde_json::from_slice(&json).unwrap(), &members).unwrap().columns;
         }
     });
     assert!(taken > 40_000, "{taken} columns");

@@ -1,8 +1,7 @@
 //! Keeps the file small: packs many small parts into one, makes old data coarser, and deletes what is too old.
 
-use std::{collections::BTreeMap, fmt, time::Duration};
+use std::{collections::BTreeMap, fmt};
 
-use rusqlite::params;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -16,7 +15,7 @@ use crate::{
 };
 
 const MINUTE_MS: i64 = 60_000;
-const DAY_MS: i64 = 24 * 60 * MINUTE_MS;
+pub(super) const DAY_MS: i64 = 24 * 60 * MINUTE_MS;
 
 /// Older data has wider columns: from this age on, at least this wide. Milliseconds.
 const WIDTHS: [(i64, i64); 2] = [(DAY_MS, MINUTE_MS), (7 * DAY_MS, 10 * MINUTE_MS)];
@@ -79,16 +78,15 @@ impl Group {
 impl Store {
     /// How many cells are in memory at once when the parts that are due are packed.
     pub(crate) fn cells_to_pack(&self, now_ms: i64) -> Result<u64, HistoryError> {
-        let Some(now_ms) = self.confirmed_time(now_ms)? else { return Ok(0) };
-        let groups = self.groups_to_pack(now_ms)?;
+        let groups = self.groups_to_pack(self.confirmed_time(now_ms)?)?;
         let rows = groups.values().map(|parts| self.count_rows(parts, usize::MAX)).collect::<Result<Vec<_>, _>>()?;
         Ok(rows.into_iter().max().unwrap_or_default() as u64 * COLUMNS_PER_PART.unsigned_abs())
     }
 
     /// Does what is due at `now_ms`. Returns whether there may be more to do.
     pub(crate) fn tidy(&mut self, limits: &config::History, now_ms: i64) -> Result<bool, HistoryError> {
-        let Some(now_ms) = self.confirmed_time(now_ms)? else { return Ok(false) };
-        let oldest = now_ms.saturating_sub(in_ms(limits.keep));
+        let now_ms = self.confirmed_time(now_ms)?;
+        let oldest = now_ms.saturating_sub(self.stays_ms(limits.keep));
         // This comes first, because it works even if the disk is full.
         if self.free(oldest, limits.max_size)? {
             return Ok(true);
@@ -101,34 +99,11 @@ impl Store {
         if groups.len() >= PACKED_AT_ONCE {
             return Ok(true);
         }
+        self.db.prepare_cached("DELETE FROM event WHERE unix_ms < ?1")?.execute([oldest])?;
         if self.has_unused_ranges {
-            self.db.execute("DELETE FROM event WHERE unix_ms < ?1", [oldest])?;
             self.forget_ranges()?;
         }
         Ok(false)
-    }
-
-    /// Up to when the data confirms this time. `None` if there is no data.
-    ///
-    /// All clocks of a cluster can be wrong together, or that of its only node. Then the newest data seems to come after a long
-    /// pause. Nothing may be deleted because of that, so the pause does not count before there is a whole day after it.
-    fn confirmed_time(&self, now_ms: i64) -> Result<Option<i64>, HistoryError> {
-        let newest = "SELECT first_ms, last_ms FROM part WHERE series = ?1 AND first_ms <= ?2 ORDER BY first_ms DESC";
-        let mut select = self.db.prepare_cached(newest)?;
-        let mut parts = select.query(params![Counted::Writes.as_str(), now_ms])?;
-        let mut since_pause: Option<(i64, i64)> = None;
-        while let Some(part) = parts.next()? {
-            let (first, last): (i64, i64) = (part.get(0)?, part.get(1)?);
-            let (start, end) = since_pause.unwrap_or((first, last));
-            if end - start >= DAY_MS {
-                break;
-            }
-            if start - last > DAY_MS {
-                return Ok(Some(last + (end - start)));
-            }
-            since_pause = Some((first, end.max(last)));
-        }
-        Ok(since_pause.map(|(_, end)| end.min(now_ms)))
     }
 
     /// Finds finished parts of the same time, and parts that are old enough for wider columns.
@@ -208,8 +183,4 @@ pub(super) fn start_of_part(end: i64, step_ms: i64) -> i64 {
 /// The end of the part that has the column that ends at `end`.
 pub(super) fn end_of_part(end: i64, step_ms: i64) -> i64 {
     start_of_part(end, step_ms).saturating_add(COLUMNS_PER_PART * step_ms)
-}
-
-fn in_ms(duration: Duration) -> i64 {
-    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }

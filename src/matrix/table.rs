@@ -398,10 +398,25 @@ impl Sum {
         self.has_data.iter().filter(|&&has_data| has_data).count()
     }
 
+    /// The wide columns in which some narrow ones are missing. Their counts are too low.
+    fn columns_with_gaps(&self) -> Vec<usize> {
+        let ends: Vec<i64> = self.nodes_at.keys().copied().collect();
+        let partial = |four: &[i64]| {
+            // The columns before and after a gap tell how wide the missing ones are.
+            let width = (four[1] - four[0]).max(four[3] - four[2]);
+            let is_gap = width < self.step_ms && four[2] - four[1] > width;
+            let shared = [(four[1], four[1] + width), (four[2], four[2] - width)].into_iter().filter(move |_| is_gap);
+            shared.filter_map(|(known, missing)| {
+                self.column(known).filter(|column| self.column(missing) == Some(*column))
+            })
+        };
+        ends.windows(4).flat_map(partial).collect()
+    }
+
     /// The result, without columns that have no data.
     pub(crate) fn finish(mut self) -> Table {
         // A node is complete in a wide column if it is complete in each narrow one.
-        let mut last = None;
+        let (mut last, partial) = (None, self.columns_with_gaps());
         for (end, nodes) in mem::take(&mut self.nodes_at) {
             let Some(column) = self.column(end) else { continue };
             if last == Some(column) {
@@ -411,6 +426,7 @@ impl Sum {
             }
             last = Some(column);
         }
+        partial.into_iter().for_each(|column| self.table.nodes[column].clear());
         let Self { mut table, has_data, .. } = self;
         keep_columns(&mut table.values, &has_data);
         keep_columns(&mut table.marks, &has_data);
@@ -449,6 +465,16 @@ fn add_nodes(all: &mut Vec<u32>, more: &[u32]) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_node_is_complete_in_a_wide_column_that_lacks_a_part_of_its_time() {
+        let mut sum = Sum::new(10, 10, 50);
+        for end in (1..=50).filter(|end| !(14..=30).contains(end)) {
+            sum.add(&Table::column(end, vec![1], []));
+        }
+        let table = sum.finish();
+        assert_eq!((table.column_nodes(), table.ends), (vec![1, 0, 1, 1], vec![10, 20, 40, 50]));
+    }
 
     #[test]
     fn a_cell_has_the_group_and_term_of_its_largest_count() {

@@ -169,7 +169,17 @@ impl Context {
                 let (sent_at, answer) = (SystemTime::now(), node.get(path, &query, &self.caller, deadline));
                 let body = deadline.limit("waiting for the local node", answer).await??.into();
                 let (memory, head_at) = (self.permit.memory(), SystemTime::now());
-                Ok(Reply { sent_at, head_at, memory, body, cap: u64::MAX, read: 0, deadline, _turn: None })
+                Ok(Reply {
+                    sent_at,
+                    head_at,
+                    memory,
+                    body,
+                    cap: u64::MAX,
+                    is_body_cap: false,
+                    read: 0,
+                    deadline,
+                    _turn: None,
+                })
             }
         }
     }

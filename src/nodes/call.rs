@@ -116,8 +116,9 @@ impl Context {
         let head_at = SystemTime::now();
         self.check(&mut response, deadline).await?;
         let (body, memory) = (response.take_body(), self.permit.memory());
-        let cap = cap.min(self.snapshot.config.fanout.body_cap);
-        Ok(Reply { sent_at, head_at, memory, body, cap, read: 0, deadline, _turn: Some(turn) })
+        let body_cap = self.snapshot.config.fanout.body_cap;
+        let (cap, is_body_cap) = (cap.min(body_cap), body_cap <= cap);
+        Ok(Reply { sent_at, head_at, memory, body, cap, is_body_cap, read: 0, deadline, _turn: Some(turn) })
     }
 
     /// Refuses an answer that is not a 200, that has an encoding, or that this process itself gave.
@@ -232,6 +233,8 @@ pub struct Reply {
     pub(super) body: Body,
     /// The maximum length of the body, bytes.
     pub(super) cap: u64,
+    /// Whether that is `fanout.body_cap`, and not a fixed limit of the question.
+    pub(super) is_body_cap: bool,
     /// Bytes read so far.
     pub(crate) read: u64,
     pub(super) deadline: Deadline,
@@ -269,10 +272,17 @@ impl Reply {
 
     /// Reads the body into `sink`, as it arrives. Waits before each piece until there is memory for it.
     pub async fn read_into(&mut self, sink: &mut impl Sink) -> Result<(), Failure> {
-        let cap = self.cap;
+        let (cap, is_body_cap) = (self.cap, self.is_body_cap);
         let too_large = || {
-            let advice = "ask for a shorter range, or raise the cap";
-            Failure::new(Reason::TooLarge, format!("the body is over fanout.body_cap of {}; {advice}", ByteSize(cap)))
+            let message = if is_body_cap {
+                format!(
+                    "the body is over fanout.body_cap of {}; ask for a shorter range, or raise the cap",
+                    ByteSize(cap)
+                )
+            } else {
+                format!("the body is over {}, which is more than a node sends on this path", ByteSize(cap))
+            };
+            Failure::new(Reason::TooLarge, message)
         };
         if self.body.len().is_some_and(|declared| declared as u64 > cap) {
             return Err(too_large());
@@ -293,7 +303,7 @@ impl Reply {
                 sink.push(piece);
             } else {
                 let waiting_since = Instant::now();
-                self.memory.need(sink.memory_with(piece), self.deadline).await?;
+                self.memory.grow(sink.memory_with(piece), self.deadline).await?;
                 // Decoding needs much CPU time. So it waits for a free core, as merging and encoding do.
                 let _core = self.deadline.wait_for("a free core", self.memory.permit.limits.core()).await?;
                 self.deadline = self.deadline.delayed(waiting_since.elapsed());

@@ -1,6 +1,6 @@
 //! The daemons of other hosts. Each runs next to a node, at the port at which this daemon listens.
 
-use std::time::Duration;
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use async_std::future::timeout;
 use surf::http::{Method, Response, headers::CONTENT_TYPE};
@@ -15,11 +15,16 @@ use crate::{lookup::literal, words::words};
 /// Marks requests between daemons. The daemon that gets one answers for the whole cluster, and never asks another daemon.
 pub(crate) const ASKED_FOR_HEADER: &str = "X-Keyviz-Asked-For";
 
+/// This path tells what a daemon can record, and its settings. It needs no session, and costs nothing.
+pub(crate) const READY_PATH: &str = "/admin/readyz";
+
 words! {
     /// For whom another daemon asks.
     pub(crate) enum AskedFor {
         /// One of its callers.
         Caller = "caller",
+        /// One of its callers who may not see user keys, whatever `auth.mode` of this daemon allows.
+        Reader = "reader",
         /// Itself: it stands by, or copies what this daemon has recorded.
         Daemon = "daemon",
     }
@@ -42,14 +47,26 @@ impl Snapshot {
         (is_reached && at != Some(listen)).then_some(Endpoint { url, certificate_name })
     }
 
-    /// Sends a GET to another daemon. `None` if there is no answer with status 200 within this time.
-    pub(crate) async fn ask_daemon(
+    /// The daemon beside each other node. A host can have several nodes, and then its daemon comes with the lowest id.
+    pub(crate) fn other_daemons(&self) -> Vec<(Arc<Node>, Endpoint)> {
+        let (mut nodes, mut known) = (self.others(), HashSet::new());
+        nodes.sort_by_cached_key(|node| (node.id().is_none(), node.id()));
+        let daemons = nodes.into_iter().filter_map(|node| Some((Arc::clone(&node), self.daemon_beside(&node)?)));
+        daemons.filter(|(_, daemon)| known.insert(daemon.url.clone())).collect()
+    }
+
+    /// Asks for [`READY_PATH`], with `more` parameters. The query has the addresses of the `node` beside the daemon: one that does not
+    /// know them belongs to another cluster. `None` if there is no answer with status 200 within this time.
+    pub(crate) async fn ask_whether_ready(
         &self,
+        node: &Node,
         daemon: &Endpoint,
-        target: (&str, &str),
-        asked: (&Caller, AskedFor),
+        more: &str,
         within: Duration,
     ) -> Option<Response> {
+        let addresses = node.state.get().addresses.into_iter().map(|at| at.to_string()).chain([node.name.clone()]);
+        let query = addresses.map(|at| format!("node={at}&")).collect::<String>() + more;
+        let (target, asked) = ((READY_PATH, query.trim_end_matches('&')), (&Caller::default(), AskedFor::Daemon));
         let answer = self.send_to_daemon(daemon, (Method::Get, Vec::new()), target, asked, within).await?;
         (answer.status() == 200).then_some(answer)
     }

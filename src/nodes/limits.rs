@@ -256,6 +256,14 @@ pub struct Memory {
 impl Memory {
     /// Waits until this reservation may be `bytes` in total. Memory that is free is granted even if no time is left.
     pub(crate) async fn need(&mut self, bytes: u64, deadline: Deadline) -> Result<(), Failure> {
+        let granted = self.grow(bytes, deadline).await;
+        // Otherwise, the next reservation of this request would wait for this one.
+        self.second_half = None;
+        granted
+    }
+
+    /// The same for an answer that is still arriving. Until [`Memory::shrink`], no other answer of the request uses the second half.
+    pub(crate) async fn grow(&mut self, bytes: u64, deadline: Deadline) -> Result<(), Failure> {
         let budget = self.permit.limits.budget();
         if bytes <= self.bytes || self.resize(bytes, budget / 2) {
             return Ok(());
@@ -281,7 +289,9 @@ impl Memory {
                 }
             }
         };
-        deadline.wait_for(&format!("memory: the answers of all nodes together need too much; {HELP}"), granted).await
+        let what =
+            format!("memory: the running requests use all of fanout.memory_budget ({}); {HELP}", ByteSize(budget));
+        deadline.wait_for(&what, granted).await
     }
 
     /// Keeps only `bytes` of the memory and gives back the rest. For an answer that was read and is smaller now.

@@ -48,7 +48,7 @@ pub(crate) use call::NodeError;
 pub use call::{INSTANCE_HEADER, Reply, Sink};
 pub use caller::{Caller, Credentials, GUARD_HEADER, Guard, Redactor};
 pub(crate) use clock::{Clock, LATEST_MS, TOLERANCE_MS};
-pub(crate) use daemons::{ASKED_FOR_HEADER, AskedFor};
+pub(crate) use daemons::{ASKED_FOR_HEADER, AskedFor, READY_PATH};
 pub(crate) use failure::Reach;
 pub use failure::{Failure, Reason};
 pub(crate) use identify::locate;

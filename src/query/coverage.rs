@@ -152,6 +152,15 @@ impl Coverage {
         self.0.iter().filter(|node| node.is_member).count()
     }
 
+    /// Whether all members are in each column of the answer. `nodes` says how many are complete there.
+    pub(crate) fn complete_columns(&self, ends: &[i64], nodes: &[usize]) -> Vec<bool> {
+        let gaps = || self.0.iter().flat_map(|node| &node.gaps);
+        let is_complete = |(column, end): (usize, &i64)| {
+            nodes.get(column) > Some(&0) && gaps().all(|gap| *end <= gap.from_unix_ms || gap.to_unix_ms < *end)
+        };
+        ends.iter().enumerate().map(is_complete).collect()
+    }
+
     /// Such as `2 of 3 nodes`. `None` if nothing is known.
     pub(crate) fn count(&self) -> Option<String> {
         let (included, all) = (self.0.iter().filter(|node| node.is_member && node.included).count(), self.members());

@@ -414,6 +414,7 @@ async fn commands(
 async fn hot_keys(context: &Context, history: Option<&Arc<History>>, query: FindingsQuery) -> Option<(Merged, Memory)> {
     // The search of each series needs memory, too. If there is little, it knows fewer keys.
     let (answer, mut memory) = read(context, history?, Counted::Keys, query.around(), (MAX_ROWS, 4)).await.ok()?;
+    let answer = answer.only_requests();
     let merged = task::spawn_blocking(move || answer.table.to_merged(Series::Writes, answer.step_ms, usize::MAX)).await;
     memory.shrink((merged.rows.len() * merged.column_unix_ms.len() * size_of::<u64>()) as u64);
     Some((merged, memory)).filter(|(merged, _)| !merged.rows.is_empty())

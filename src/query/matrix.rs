@@ -268,11 +268,14 @@ pub(crate) fn encode(
     block: &FanoutBlock,
     coverage: &Coverage,
 ) -> Vec<u8> {
+    let earlier = answer.stored_writes_until.map(|until| format!(",\"stored_writes_until_unix_ms\":{until}"));
     let extras = Extras {
         generated_at: &Timestamp::now().to_string(),
         identity: query.identity,
         fanout: &serde_json::to_vec(block).unwrap_or_default(),
-        more: &(about_history(answer, coverage) + if query.by_key { ",\"approximate\":true" } else { "" }),
+        more: &(about_history(answer, coverage)
+            + if query.by_key { ",\"approximate\":true" } else { "" }
+            + &earlier.unwrap_or_default()),
     };
     let (table, step_ms, rows_dropped) = (&answer.table, answer.step_ms, answer.rows_dropped);
     let (column_unix_ms, column_nodes) = (&table.ends, table.column_nodes());

@@ -162,7 +162,7 @@ impl<'a> Past<'a> {
         let rows =
             if finding.bucket_ids.is_empty() { Rows::Hottest(MAX_ROWS) } else { Rows::Only(&finding.bucket_ids) };
         let answer = self.history.store().answer(&wanted, rows, &mut ());
-        let answer = answer.inspect_err(|error| log::error!("{error}")).ok()?;
+        let answer = answer.inspect_err(|error| log::error!("{error}")).ok()?.only_requests();
         let step_ms = answer.step_ms?;
         let is_affected = |meta: &RowMeta| match &prefix {
             _ if is_of_commands => is_read_of(&finding.name, meta),

@@ -7,9 +7,9 @@ use url::Url;
 
 use crate::{
     config::{AdminUrl, host_and_port},
-    elastickv::Metrics,
+    elastickv::{Metrics, MetricsReader},
     node_metrics::Counters,
-    nodes::{Caller, Context, Endpoint, Failure, Node, Reason, Role, Snapshot},
+    nodes::{Caller, Context, Endpoint, Failure, Node, Reason, Role, Sink, Snapshot},
     text::escape,
 };
 
@@ -97,8 +97,9 @@ async fn ask_node(context: Context, url: &Url) -> Result<Metrics, Failure> {
     let caller = Caller { credentials: context.snapshot.for_metrics.clone(), ..Caller::default() };
     let context = Context { caller: Arc::new(caller), ..context };
     let mut reply = context.get(&Endpoint::from(url.clone()), url.path(), "", MAX_METRICS).await?;
-    let text = reply.body().await?;
-    let metrics = task::spawn_blocking(move || Metrics::read(&String::from_utf8_lossy(&text))).await;
+    let mut reader = MetricsReader::default();
+    reply.read_into(&mut reader).await?;
+    let metrics = reader.finish();
     let message = "these are not the metrics of a node; write the address in the node's flag --metricsAddress";
     if metrics.node.is_some() { Ok(metrics) } else { Err(Failure::new(Reason::Decode, message)) }
 }
@@ -112,6 +113,17 @@ async fn ask_daemon(context: &Context, daemon: &Endpoint) -> Result<Metrics, Fai
         Metrics::try_from(counters).map_err(|error| error.to_string())
     });
     read.await.map_err(|message| Failure::new(Reason::Decode, message))
+}
+
+impl Sink for MetricsReader {
+    /// A counter needs less than twice the length of its line.
+    fn memory_with(&self, piece: &[u8]) -> u64 {
+        self.memory() + 2 * piece.len() as u64
+    }
+
+    fn push(&mut self, piece: &[u8]) {
+        self.push(piece);
+    }
 }
 
 impl fmt::Display for Way {

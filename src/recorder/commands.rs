@@ -1,6 +1,6 @@
 //! Stores how often clients use each command, and how long it takes: from the metrics of the nodes.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use super::sources::Sources;
 use crate::{
@@ -14,20 +14,16 @@ pub(super) async fn record_commands(
     context: &Context,
     history: &Arc<History>,
     sources: &Sources,
-    growth: &Mutex<Growth>,
+    growth: &mut Growth,
 ) -> Result<(), HistoryError> {
     let Some(step_ms) = history.run(|store| store.step_ms(Counted::Writes)).await? else { return Ok(()) };
     // Answers come at different times. Only columns that were over before the first one have all of them.
     let asked_ms = context.snapshot.clock().now_ms();
     let answers = sources.metrics(context).await;
-    let growth = || growth.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut table = {
-        let mut growth = growth();
-        for (metrics, at_ms) in answers {
-            growth.add(metrics, at_ms, step_ms);
-        }
-        growth.finished(asked_ms)
-    };
+    for (metrics, at_ms) in answers {
+        growth.add(metrics, at_ms, step_ms);
+    }
+    let mut table = growth.finished(asked_ms);
     let (ends, members) = (table.ends.clone(), context.snapshot.each_once());
     let stored = history.run(move |store| {
         let mut recorded = store.recorded(Counted::Commands)?;
@@ -38,6 +34,6 @@ pub(super) async fn record_commands(
         store.add(Counted::Commands, step_ms, &table, &[])
     });
     stored.await?;
-    growth().forget(&ends);
+    growth.forget(&ends);
     Ok(())
 }

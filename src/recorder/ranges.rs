@@ -187,10 +187,11 @@ pub(super) async fn record(
     let core = context.snapshot.limits.core().await;
     let merging = context.clone();
     let merged = move || New::merged(&merging, step_ms, &everything, (answers, inputs), recorded);
-    let New { table, nodes, restarts, newest } = task::spawn_blocking(merged).await;
+    let New { table, nodes, restarts, forgotten, newest } = task::spawn_blocking(merged).await;
     let stored = history.run(move |store| {
         store.add(series.into(), step_ms, &table, &nodes)?;
         store.add_facts(&restarts, &[])?;
+        store.retire(&forgotten)?;
         store.unknown_terms(&table)
     });
     let unknown_terms = stored.await?;
@@ -255,6 +256,8 @@ struct New {
     /// Up to where each node is recorded then, with its number in the history.
     nodes: Vec<(u32, Arc<Node>, i64)>,
     restarts: Vec<Event>,
+    /// The ids of the nodes that lack their last recorded window, and when they began to count again.
+    forgotten: Vec<(String, i64)>,
     /// The end of the newest window of each node that had new ones.
     newest: Vec<i64>,
 }
@@ -270,22 +273,23 @@ impl New {
         let nodes = answers.answered();
         let until: Vec<_> = nodes.iter().map(|node| recorded.until(node)).collect();
         let newest: Vec<_> = inputs.iter().zip(&until).map(|(input, until)| input.recorded_then(*until)).collect();
-        let restarts = inputs.iter().zip(&nodes).zip(&until).filter(|_| query.series == Series::Writes);
-        let cluster = context.snapshot.clock();
-        let restarts = restarts.filter_map(|((input, node), until)| {
+        let (mut restarts, mut forgotten, cluster) = (Vec::new(), Vec::new(), context.snapshot.clock());
+        for ((input, node), until) in inputs.iter().zip(&nodes).zip(&until).filter(|_| query.series == Series::Writes) {
             let until = until.map(|until| until.saturating_sub(node.ahead_ms(cluster)));
-            // After a longer time, a node has forgotten old windows without a restart.
-            let kept_ms = KEPT_WINDOWS.saturating_mul(node.state.get().own_step_ms.unwrap_or(step_ms));
-            let lately = cluster.now_ms().saturating_sub(kept_ms);
+            let (Some(id), Some(until), Some(&oldest)) = (node.id(), until, input.new_windows(None).iter().min())
+            else {
+                continue;
+            };
             // It should have some windows from before.
-            let oldest = input
-                .new_windows(None)
-                .iter()
-                .min()
-                .filter(|&&oldest| until.is_some_and(|until| lately < until && until < oldest))?;
-            Some(Event { unix_ms: oldest.saturating_sub(step_ms), node: node.id()?, what: NodeEventKind::Restarted })
-        });
-        let restarts: Vec<_> = restarts.collect();
+            if until < oldest {
+                let unix_ms = oldest.saturating_sub(step_ms);
+                forgotten.push((id.clone(), unix_ms));
+                // After a longer time, a node has forgotten old windows without a restart.
+                let kept_ms = KEPT_WINDOWS.saturating_mul(node.state.get().own_step_ms.unwrap_or(step_ms));
+                let is_restart = cluster.now_ms().saturating_sub(kept_ms) < until;
+                restarts.extend(is_restart.then_some(Event { unix_ms, node: id, what: NodeEventKind::Restarted }));
+            }
+        }
         // These are few columns. If a node were left out, its windows would never be stored.
         let options = merge::Options { max_cells: u64::MAX, ..options(context, query, Step::Millis(step_ms)) };
         let fetched = inputs.iter().zip(&until).filter_map(|(input, until)| input.new_windows(*until).last().copied());
@@ -297,7 +301,7 @@ impl New {
         let table = merge.to_table(&numbers, |_| true);
         let newest = numbers.into_iter().zip(nodes).zip(newest);
         let newest: Vec<_> = newest.filter_map(|((number, node), newest)| Some((number, node, newest?))).collect();
-        Self { table, nodes: newest, restarts, newest: fetched }
+        Self { table, nodes: newest, restarts, forgotten, newest: fetched }
     }
 }
 

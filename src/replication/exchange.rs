@@ -1,13 +1,19 @@
-//! What two daemons that record tell each other, so that both have everything: one may have been away while a node still had its
-//! windows, or have a new disk.
+//! A daemon that records takes from the history of another one: it may have been away while a node still had its windows, or have a
+//! new disk.
 
-use std::{sync::Arc, time::Instant};
+use std::{collections::HashSet, sync::Arc, time::Instant};
 
+use super::{
+    notes::{ALL, NotShared, share_notes},
+    other::{GET, NotTold, Other},
+};
 use crate::{
-    config,
-    history::{BYTES_PER_CELL, Copied, Counted, Group, History, HistoryError, Inventory, Members, Wanted},
+    history::{
+        BYTES_PER_CELL, Copied, Counted, Fingerprint, Group, History, HistoryError, Inventory, Members, Store, Taken,
+        Wanted,
+    },
     matrix::first,
-    nodes::{Context, Deadline, Snapshot},
+    nodes::{Context, Deadline, Own},
 };
 
 /// Only other daemons ask for this path.
@@ -16,6 +22,55 @@ pub(crate) const HISTORY_PATH: &str = "/admin/api/v1/keyviz/history";
 /// A group needs so many times the memory of its JSON, in which counts are compressed.
 const UNPACKED: u64 = 4;
 
+/// Daemons with the same `history.keep` delete a group at most so long after each other: in their next round. Milliseconds.
+const DELETED_WITHIN_MS: i64 = 600_000;
+
+/// How copying from one daemon went.
+#[derive(Debug, Default)]
+pub(crate) struct Copying {
+    /// How many columns were better than the own ones.
+    pub(crate) columns: usize,
+    /// The copies that have nothing more to offer.
+    pub(crate) merged: Vec<Fingerprint>,
+    /// Whether it must go on in the next window.
+    pub(crate) is_unfinished: bool,
+    pub(crate) obstacle: Option<Obstacle>,
+}
+
+/// Why something that another daemon has is not here.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Obstacle {
+    #[error(transparent)]
+    NotTold(#[from] NotTold),
+    #[error("{0}")]
+    History(String),
+    #[error("the disk has little free space, and that is left to new windows")]
+    Space,
+    #[error("other requests use fanout.memory_budget")]
+    Memory,
+    #[error("its older data does not fit into history.max_size")]
+    MaxSize,
+    #[error("its older data is outside history.keep of this host")]
+    Keep,
+    #[error("some of its columns are of nodes that tell no id")]
+    NoIds,
+}
+
+impl From<HistoryError> for Obstacle {
+    fn from(error: HistoryError) -> Self {
+        Self::History(error.to_string())
+    }
+}
+
+impl From<NotShared> for Obstacle {
+    fn from(error: NotShared) -> Self {
+        match error {
+            NotShared::NotTold(error) => error.into(),
+            NotShared::History(error) => error.into(),
+        }
+    }
+}
+
 /// The answer to another daemon: what is recorded, or the counts of the group that `query` names. `None` if there are none.
 pub(crate) async fn copy_for_daemon(
     context: &Context,
@@ -23,8 +78,8 @@ pub(crate) async fn copy_for_daemon(
     query: &str,
 ) -> Result<Option<Vec<u8>>, HistoryError> {
     let Some(group) = first(query, "group") else {
-        let inventory = history.run(|store| store.inventory()).await?;
-        return Ok(serde_json::to_vec(&inventory).ok());
+        let inventory = if first(query, ALL).is_some() { Store::inventory } else { Store::inventory_for_earlier };
+        return Ok(serde_json::to_vec(&history.run(move |store| inventory(store)).await?).ok());
     };
     let Some(group) = Group::parse(&group) else { return Ok(None) };
     let wanted = Wanted {
@@ -40,75 +95,89 @@ pub(crate) async fn copy_for_daemon(
     Ok(copied.and_then(|copied| serde_json::to_vec(&copied).ok()))
 }
 
-/// Copies columns that another daemon has recorded and this one has missed, until `end`. `ask` sends it a query. Returns how many, and
-/// whether there is more. `None` if the other daemon does not answer.
-pub(crate) async fn copy_missed<F: Future<Output = Option<Vec<u8>>>>(
-    snapshot: &Snapshot,
+/// Takes everything from `other` that is new or better, until `end`. Copies that were `merged` before are not fetched again.
+pub(crate) async fn copy_from(
+    own: &Own,
     history: &Arc<History>,
-    ask: impl Fn(String) -> F,
+    (other, merged): (&Other, &HashSet<Fingerprint>),
     end: Instant,
-) -> Result<Option<(usize, bool)>, HistoryError> {
-    let theirs = ask(String::new()).await.and_then(|json| serde_json::from_slice::<Inventory>(&json).ok());
-    let Some(theirs) = theirs else { return Ok(None) };
-    let oldest = oldest_to_copy(snapshot, history).await?;
-    let mut missed = history.run(|store| store.inventory()).await?.missed(&theirs, oldest);
-    missed.retain(|group| group.counted != Counted::Keys || snapshot.config.history.hot_keys);
-    history.run(move |store| store.copy_facts(&theirs, oldest)).await?;
-    let (mut taken, mut has_more) = (0, false);
-    for group in missed {
-        if Instant::now() > end || !history.has_space() {
-            return Ok(Some((taken, true)));
-        }
-        let columns = take_over(snapshot, history, group, &ask).await?;
-        has_more |= columns.is_none();
-        taken += columns.unwrap_or_default();
+) -> Copying {
+    let mut copying = Copying::default();
+    if let Err(obstacle) = copying.run(own, history, (other, merged), end).await {
+        (copying.obstacle, copying.is_unfinished) = (Some(obstacle), true);
     }
-    Ok(Some((taken, has_more)))
+    copying
+}
+
+impl Copying {
+    async fn run(
+        &mut self,
+        own: &Own,
+        history: &Arc<History>,
+        (other, merged): (&Other, &HashSet<Fingerprint>),
+        end: Instant,
+    ) -> Result<(), Obstacle> {
+        let theirs: Inventory = other.get(own, (HISTORY_PATH, &format!("{ALL}=1"))).await?;
+        share_notes(own, history, other, false).await?;
+        let groups = history.run(|store| store.inventory()).await?.differences(&theirs, merged);
+        let oldest = history.run(move |store| store.copy_facts(&theirs).map(|()| store.kept_from_ms())).await?;
+        let limits = &own.snapshot.config.history;
+        let has_keys = |group: &Group| group.counted == Counted::Keys;
+        for (group, fingerprint) in groups.into_iter().filter(|(group, _)| limits.hot_keys || !has_keys(group)) {
+            if group.end_ms() < oldest {
+                self.obstacle =
+                    self.obstacle.take().or((group.end_ms() < oldest - DELETED_WITHIN_MS).then_some(Obstacle::Keep));
+                continue;
+            }
+            let (size, times, _) = history.run(|store| store.facts()).await?;
+            // It would soon be deleted again.
+            if size > limits.max_size / 4 * 3 && times.is_some_and(|(first, _)| group.end_ms() < first) {
+                self.obstacle = Some(Obstacle::MaxSize);
+                continue;
+            }
+            if !history.has_space() {
+                return Err(Obstacle::Space);
+            }
+            if Instant::now() > end {
+                self.is_unfinished = true;
+                break;
+            }
+            let taken = take_over(own, history, other, group).await?;
+            self.columns += taken.columns;
+            self.is_unfinished |= taken.is_behind;
+            self.obstacle = self.obstacle.take().or(taken.lacks_ids.then_some(Obstacle::NoIds));
+            self.merged.extend((!taken.has_more && !taken.lacks_ids).then_some(fingerprint));
+        }
+        Ok(())
+    }
 }
 
 /// Copies the newest hot keys, which only one daemon asks the nodes for.
-pub(crate) async fn copy_hot_keys<F: Future<Output = Option<Vec<u8>>>>(
-    snapshot: &Snapshot,
-    history: &Arc<History>,
-    ask: impl Fn(String) -> F,
-) -> Result<(), HistoryError> {
+pub(crate) async fn copy_hot_keys(own: &Own, history: &Arc<History>, first: &Other) -> Result<(), Obstacle> {
     let Some(step_ms) = history.run(|store| store.step_ms(Counted::Writes)).await? else { return Ok(()) };
-    let now_ms = snapshot.clock().now_ms();
+    let now_ms = own.snapshot.clock().now_ms();
     // The last window of a group is copied when the next one has begun.
     let mut groups = [now_ms - 2 * step_ms, now_ms].map(|end| Group::of(Counted::Keys, end, step_ms)).to_vec();
     groups.dedup();
     for group in groups {
-        take_over(snapshot, history, group, &ask).await?;
+        take_over(own, history, first, group).await?;
     }
     Ok(())
 }
 
-/// Copies one group. Returns how many columns were better than the own ones. `None` if that was not possible.
-async fn take_over<F: Future<Output = Option<Vec<u8>>>>(
-    snapshot: &Snapshot,
-    history: &Arc<History>,
-    group: Group,
-    ask: impl Fn(String) -> F,
-) -> Result<Option<usize>, HistoryError> {
-    let Some(json) = ask(format!("group={group}")).await else { return Ok(None) };
+async fn take_over(own: &Own, history: &Arc<History>, other: &Other, group: Group) -> Result<Taken, Obstacle> {
+    let snapshot = &own.snapshot;
+    let json = match other.exchange(own, GET, (HISTORY_PATH, &format!("group={group}"))).await {
+        // It has not begun this group yet, or has downsampled it meanwhile.
+        Err(NotTold::Status(404)) => return Ok(Taken::default()),
+        json => json?,
+    };
     let mut memory = snapshot.limits.unlimited().memory();
-    if memory.need(UNPACKED * json.len() as u64, Deadline::within(snapshot.timeout())).await.is_err() {
-        return Ok(None);
-    }
-    let Ok(copied) = serde_json::from_slice::<Copied>(&json) else { return Ok(None) };
+    memory
+        .need(UNPACKED * json.len() as u64, Deadline::within(snapshot.timeout()))
+        .await
+        .map_err(|_| Obstacle::Memory)?;
+    let copied: Copied = serde_json::from_slice(&json).map_err(|_| NotTold::Unreadable)?;
     let members = Members { nodes: snapshot.each_once(), clock: snapshot.clock() };
-    match history.run(move |store| store.take_over(group, copied, &members)).await {
-        // A newer version may have packed it in another way.
-        Err(HistoryError::Copied(_)) => Ok(None),
-        taken => taken.map(Some),
-    }
-}
-
-/// What is older would soon be deleted again.
-async fn oldest_to_copy(snapshot: &Snapshot, history: &Arc<History>) -> Result<i64, HistoryError> {
-    let config::History { keep, max_size, .. } = snapshot.config.history;
-    let kept = snapshot.clock().now_ms().saturating_sub(i64::try_from(keep.as_millis()).unwrap_or(i64::MAX));
-    let (size, times, _) = history.run(|store| store.facts()).await?;
-    let is_full = size > max_size / 4 * 3;
-    Ok(times.filter(|_| is_full).map_or(kept, |(oldest, _)| oldest.max(kept)))
+    Ok(history.run(move |store| store.take_over(group, copied, &members)).await?)
 }

@@ -1,6 +1,7 @@
 //! The story of one finding, for the post-mortem. This file gets everything that is known about its time, `story` tells it, and
-//! `picture` draws it.
+//! `picture` draws it. All text from outside goes through `markup`.
 
+mod markup;
 mod picture;
 mod story;
 #[cfg(test)]
@@ -128,6 +129,7 @@ pub(crate) async fn report(
     let (mut keys, mut commands) = (None, None);
     if let Some(history) = history {
         keys = read(context, history, Counted::Keys, (from_unix_ms, to_unix_ms), (MAX_ROWS, 2)).await.ok();
+        keys = keys.map(|(keys, memory)| (keys.only_requests(), memory));
         // What is usual for clients is known from a longer time.
         let times = (Some(from - 30 * step_ms), to_unix_ms);
         commands = recorded_commands(context, history, times, now_ms).await.ok().flatten();

@@ -14,6 +14,7 @@ use std::{
     slice,
 };
 
+use super::markup::xml;
 use crate::findings::{Curve, Point, utc};
 
 /// Letters. With the scale, a line must fit into a chat.
@@ -214,10 +215,6 @@ impl Picture<'_> {
         }
         svg + "</svg>\n"
     }
-}
-
-fn xml(text: &str) -> String {
-    crate::text::escape(text).replace('&', "&amp;").replace('<', "&lt;")
 }
 
 #[cfg(test)]

@@ -3,7 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use super::picture::Picture;
+use super::{
+    markup::{self, block, sentences, text},
+    picture::Picture,
+};
 use crate::{
     findings::{
         Curve, Effects, Finding, Kind, MAX_NAME, Severity, Traffic, cut, nouns, number, partial_during, per_second,
@@ -53,9 +56,9 @@ impl Story {
     pub(crate) fn markdown(&self) -> String {
         let (finding, curve) = (&self.finding, self.curve());
         let mut blocks = vec![
-            format!("# {}, {}", upper(&title(finding)), date(finding.since_unix_ms)),
+            format!("# {}, {}", upper(&title(finding, &code(&finding.name))), date(finding.since_unix_ms)),
             format!("{} {}", self.what(&curve), self.when(&curve)),
-            format!("```text\n{}```", self.picture(&curve)),
+            block("text", &self.picture(&curve).to_string()),
             format!("**What clients noticed:** {}", self.noticed()),
             "## What happened".to_owned(),
             self.timeline(&curve),
@@ -63,8 +66,8 @@ impl Story {
         let comes_back = if finding.until_unix_ms.is_some() { " if it comes back" } else { "" };
         blocks.extend((!finding.advice.is_empty()).then(|| format!("## What helps{comes_back}")));
         for advice in &finding.advice {
-            blocks.push(escape(&advice.text).into_owned());
-            blocks.extend(advice.command.as_ref().map(|command| format!("```sh\n{}\n```", escape(command))));
+            blocks.push(sentences(&advice.text));
+            blocks.extend(advice.command.as_ref().map(|command| block("sh", &escape(command))));
         }
         blocks.extend(["## Where the numbers are from".to_owned(), self.sources(&curve)]);
         blocks.join("\n\n") + "\n"
@@ -91,6 +94,7 @@ impl Story {
     fn picture<'a>(&'a self, curve: &'a Curve) -> Picture<'a> {
         let (finding, (writes, _)) = (&self.finding, nouns(self.finding.series));
         let name = cut(&escape(&finding.name), MAX_NAME);
+        let title = format!("{}, {}", upper(&title(finding, &name)), date(finding.since_unix_ms));
         let (affected, others) = match finding.kind {
             Kind::HotKey | Kind::HotRange | Kind::Moving => {
                 let ranges = if curve.is_of_ranges { "the key ranges with " } else { "" };
@@ -101,7 +105,6 @@ impl Story {
             Kind::Slow => (format!("how long half of the {name} requests took at most"), None),
             _ => (format!("all {writes}"), None),
         };
-        let title = format!("{}, {}", upper(&title(finding).replace('`', "")), date(finding.since_unix_ms));
         let notes = self.notes.iter().flatten().map(|note| (note.unix_ms, note.text.as_str())).collect();
         Picture { curve, title, affected, others, notes, rate: Box::new(|rate| self.rate(rate)) }
     }
@@ -119,11 +122,11 @@ impl Story {
         let finding = &self.finding;
         let [before, now] = [finding.usual_rate, finding.rate].map(|rate| per_second(rate, finding.series));
         let ((writes, upper), name, share) = (nouns(finding.series), code(&finding.name), percent(finding.share));
-        let leader = finding.leader.as_deref().map_or_else(|| "One node".into(), escape);
+        let leader = finding.leader.as_deref().map_or_else(|| "One node".into(), text);
         let partial = self.commands.as_ref().and_then(|commands| partial_during(commands, finding));
-        let on = plain(&Partial::on(partial.as_ref()));
+        let on = text(&Partial::on(partial.as_ref()));
         if self.returning.iter().any(|one| one.id() == finding.id()) {
-            return format!("**{}**", escape(&finding.summary));
+            return format!("**{}**", text(finding.summary.trim()));
         }
         match finding.kind {
             Kind::HotKey | Kind::HotRange | Kind::Moving if finding.severity == Severity::Info => {
@@ -172,7 +175,7 @@ impl Story {
         };
         let leads = self.finding.raft_group_id.zip(self.finding.leader.as_ref());
         let leads = leads.filter(|_| kind != Kind::LeaderSkew);
-        let leads = leads.map(|(group, leader)| format!(" {} led its Raft group ({group}).", escape(leader)));
+        let leads = leads.map(|(group, leader)| format!(" {} led its Raft group ({group}).", text(leader)));
         when + &leads.unwrap_or_default()
     }
 
@@ -193,10 +196,10 @@ impl Story {
             [] if self.finding.kind == Kind::Drop => "not known, because there were too few requests.".to_owned(),
             [] if are_same => "nothing. No command failed more often or took longer than before.".to_owned(),
             [] => "little. No command failed much more often, or took twice as long as before.".to_owned(),
-            _ => all.join(" "),
+            _ => text(&all.join(" ")),
         };
         let Some(Partial { measured, missing }) = partial else { return noticed };
-        format!("on {}, {noticed} Not measured on {}.", plain(&listed(&measured)), plain(&listed(&missing)))
+        format!("on {}, {noticed} Not measured on {}.", text(&listed(&measured)), text(&listed(&missing)))
     }
 
     /// What happened, in the order of time.
@@ -210,17 +213,17 @@ impl Story {
                 NodeEventKind::Left => "left the cluster",
                 NodeEventKind::Restarted => "was restarted",
             };
-            (event.unix_ms, format!("{} {what}.", escape(&event.node)))
+            (event.unix_ms, format!("{} {what}.", text(&event.node)))
         }));
         let notes = self.notes.iter().flatten();
-        entries.extend(notes.map(|note| (note.unix_ms, format!("Somebody noted: {}", plain(&note.text)))));
+        entries.extend(notes.map(|note| (note.unix_ms, format!("Somebody noted: {}", text(&note.text)))));
         let is_other = |other: &&Finding| other.id() != self.finding.id();
         let others = self.others.iter().filter(is_other).filter(|other| other.severity == Severity::Warning);
         entries.extend(others.map(|other| {
             let until = other.until_unix_ms.map_or_else(String::new, |until| format!(" until {}", self.clock(until)));
-            (other.since_unix_ms, format!("Also unusual from now on{until}: {}.", title(other)))
+            (other.since_unix_ms, format!("Also unusual from now on{until}: {}.", title(other, &code(&other.name))))
         }));
-        let usual = |one: &Finding| (one.since_unix_ms, format!("As usual. {}", escape(&one.summary)));
+        let usual = |one: &Finding| (one.since_unix_ms, format!("As usual. {}", text(&one.summary)));
         entries.extend(self.returning.iter().filter(is_other).map(usual));
         entries.sort_by_key(|(at, _)| *at);
         let entries = entries.iter().map(|(at, what)| format!("- **{}** {what}", self.clock(*at)));
@@ -264,7 +267,7 @@ impl Story {
     fn elections(&self) -> Vec<Entry> {
         let node = |group: u64, term: u64| {
             let leader = self.leaders.iter().find(|leader| (leader.raft_group_id, leader.term) == (group, term));
-            leader.map(|leader| escape(&leader.node))
+            leader.map(|leader| text(&leader.node))
         };
         // The first column of each group and term.
         let mut terms: BTreeMap<(u64, u64), usize> = BTreeMap::new();
@@ -324,19 +327,19 @@ impl Story {
             _ => "Rates are what the nodes counted. They can count one request several times.",
         };
         let missing = self.coverage.missing(|at| self.clock(at));
-        let missing: Vec<_> = missing.iter().map(|sentence| format!(" {}.", plain(sentence))).collect();
+        let missing: Vec<_> = missing.iter().map(|sentence| format!(" {}.", text(sentence))).collect();
         let counted =
             self.coverage.count().map(|count| format!("- The counts are from {count}.{}\n", missing.concat()));
         let counted = counted.unwrap_or_default();
         let notes = self.notes.is_none().then_some("- Whether people noted something is not known.\n");
         format!(
             "{counted}- {rates}\n- Times are exact to {}, the width of a recorded column.\n{}- This report is from {} UTC, by \
-             keyviz-fanout {}. `keyviz-fanout report {}` makes it again as long as the history has this time.",
+             keyviz-fanout {}. {} makes it again as long as the history has this time.",
             span(curve.step_ms),
             notes.unwrap_or_default(),
             self.moment(self.now_ms),
             env!("CARGO_PKG_VERSION"),
-            self.finding.id()
+            markup::code(&format!("keyviz-fanout report {}", self.finding.id()))
         )
     }
 
@@ -354,8 +357,8 @@ impl Story {
 }
 
 /// What was unusual, in a few words.
-fn title(finding: &Finding) -> String {
-    let ((writes, _), to, name) = (nouns(finding.series), preposition(finding.series), code(&finding.name));
+fn title(finding: &Finding, name: &str) -> String {
+    let ((writes, _), to) = (nouns(finding.series), preposition(finding.series));
     match finding.kind {
         Kind::HotKey | Kind::HotRange | Kind::Moving => format!("many {writes} {to} {name}"),
         Kind::Scan => format!("one pass through {name}"),
@@ -396,16 +399,9 @@ fn code(name: &str) -> String {
         return format!("{words}{}", code(&name[words.len()..]));
     }
     match cut(&escape(name), MAX_NAME) {
-        name if KNOWN.iter().any(|known| name.starts_with(known)) => name,
-        name if name.contains('`') => format!("`` {name} ``"),
-        name => format!("`{name}`"),
+        name if KNOWN.iter().any(|known| name.starts_with(known)) => text(&name),
+        name => markup::code(&name),
     }
-}
-
-/// Text of people without the signs that Markdown would read.
-fn plain(text: &str) -> String {
-    let signs = |letter: char| "\\`*_<[".contains(letter).then_some('\\').into_iter().chain([letter]);
-    escape(text).chars().flat_map(signs).collect()
 }
 
 /// The two largest units, such as `1 hour 5 minutes`.

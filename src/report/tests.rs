@@ -1,5 +1,6 @@
 //! The story of a finding.
 
+use pulldown_cmark::{Event as Markup, Options, Parser};
 use serde_json::json;
 
 use super::Story;
@@ -194,5 +195,77 @@ fn errors_and_slow_commands_are_told_from_the_metrics() {
     ] {
         let text = told(&Story { commands: Some(commands.clone()), ..story(finding.clone(), traffic.clone()) });
         assert!(text.contains(what) && text.contains(scale) && text.contains(noticed), "{text}");
+    }
+}
+
+/// The kinds of elements in a report, in their order.
+fn structure(markdown: &str) -> Vec<String> {
+    let elements = Parser::new_ext(markdown, Options::all()).filter_map(|event| match event {
+        Markup::Text(_) | Markup::Code(_) | Markup::End(_) => None,
+        event => Some(format!("{event:?}")),
+    });
+    elements.collect()
+}
+
+#[test]
+fn any_text_stays_text_in_markdown_and_in_the_picture() {
+    const PIECES: [&str; 36] = [
+        "`",
+        "``",
+        "```",
+        "*",
+        "**",
+        "_",
+        "__",
+        "~~",
+        "[x](y)",
+        "![x](y)",
+        "<h1>",
+        "<http://x>",
+        "&amp;",
+        "&",
+        "\\",
+        "#",
+        "|",
+        "$",
+        "\n",
+        "\n\n# ",
+        "\0",
+        "]]>",
+        "\u{ffff}",
+        "\u{1b}",
+        "all ",
+        "table ",
+        ", key ",
+        "queue ",
+        "- ",
+        "1. ",
+        " ",
+        "a",
+        "é",
+        "[^1]",
+        ">",
+        "<!--",
+    ];
+    let traffic = writes(hot);
+    let finding = found(&traffic);
+    let mut story = story(finding.clone(), traffic);
+    let mut tell = |[name, other]: [String; 2]| {
+        story.finding = Finding { name: name.clone(), leader: Some(other.clone()), ..finding.clone() };
+        story.finding.advice.truncate(1);
+        story.finding.advice[0].text = format!("Run `this` on {other}.");
+        story.finding.advice[0].command = Some(format!("keyviz-fanout keys {name}"));
+        let unix_ms = START + 45 * MINUTE;
+        story.notes = Some(vec![UserNote { id: 1, unix_ms, text: other.clone() }]);
+        story.events = vec![Event { unix_ms, node: name.clone(), what: NodeEventKind::Restarted }];
+        story.returning = vec![Finding { summary: name, since_unix_ms: unix_ms, ..finding.clone() }];
+        (story.markdown(), story.svg())
+    };
+    let (usual, mut random) = (structure(&tell(["a", "b"].map(str::to_owned)).0), fastrand::Rng::with_seed(1));
+    for _ in 0..500 {
+        let mut any = || (0..random.usize(1..6)).map(|_| random.choice(PIECES).unwrap()).collect::<String>() + "z";
+        let (markdown, svg) = tell([any(), any()]);
+        assert_eq!(structure(&markdown), usual, "{markdown}");
+        assert!(roxmltree::Document::parse(&svg).is_ok(), "{svg}");
     }
 }

@@ -2,13 +2,15 @@
 
 use std::{
     fmt,
-    fs::{self, File, Metadata, Permissions},
+    fs::{self, Metadata, Permissions},
     io::{self, Write},
-    os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown},
+    os::unix::fs::{MetadataExt, PermissionsExt, fchown},
     path::Path,
 };
 
 use rustix::fs::{XattrFlags, fsetxattr, getxattr};
+
+use crate::cli::draft::Draft;
 
 /// The group of the package's service.
 const SERVICE: &str = "keyviz-fanout";
@@ -81,19 +83,14 @@ pub(super) fn rewrite(path: &Path, contents: &[u8]) -> io::Result<()> {
 }
 
 fn write_beside(path: &Path, contents: &[u8], readers: Readers, access_list: Option<&[u8]>) -> io::Result<()> {
-    let new = path.with_file_name(format!(".init-{}", uuid::Uuid::new_v4().simple()));
-    let mut file = File::options().write(true).create_new(true).mode(0o600).open(&new)?;
-    let mut finish = || {
-        fchown(&file, Some(readers.user), Some(readers.group))?;
-        file.set_permissions(Permissions::from_mode(readers.mode))?;
-        if let Some(list) = access_list {
-            fsetxattr(&file, ACCESS_LIST, list, XattrFlags::empty())?;
-        }
-        file.write_all(contents)?;
-        file.sync_all()?;
-        fs::rename(&new, path)
-    };
-    finish().inspect_err(|_| drop(fs::remove_file(&new)))
+    let mut draft = Draft::new(path, 0o600)?;
+    fchown(&draft.file, Some(readers.user), Some(readers.group))?;
+    draft.file.set_permissions(Permissions::from_mode(readers.mode))?;
+    if let Some(list) = access_list {
+        fsetxattr(&draft.file, ACCESS_LIST, list, XattrFlags::empty())?;
+    }
+    draft.file.write_all(contents)?;
+    draft.finish()
 }
 
 #[cfg(test)]

@@ -49,14 +49,15 @@ impl Comparison {
 
     /// Whether something is known about both times.
     pub(in crate::cli) fn is_known(&self) -> bool {
-        self.more.rate.is_some()
+        self.more.rate.is_some() || !self.more.changes.is_empty()
     }
 
     /// What has changed, the most important change first.
     pub(in crate::cli) fn list(&self) -> Vec<String> {
         let More { shift_ms, rate, rate_before, changes, .. } = &self.more;
         let series = self.matrix.series.parse::<Series>().unwrap_or_default();
-        let [rate, rate_before] = [rate, rate_before].map(|rate| per_second(rate.unwrap_or_default(), series));
+        let [rate, rate_before] = [rate, rate_before]
+            .map(|rate| rate.map_or_else(|| "incomplete".to_owned(), |rate| per_second(rate, series)));
         let ends = &self.matrix.column_unix_ms;
         let [from, to] = [ends.first(), ends.last()].map(|end| moment(end.copied().unwrap_or_default()));
         let earlier = span(shift_ms.unsigned_abs() / 1000);
@@ -76,7 +77,7 @@ impl Comparison {
     }
 
     /// How many nodes are in the counts of both times, and which are missing. Their traffic would look like a change.
-    fn nodes(&self) -> Vec<String> {
+    pub(in crate::cli) fn nodes(&self) -> Vec<String> {
         let More { coverage, coverage_before, .. } = &self.more;
         let counts = coverage.count().zip(coverage_before.count());
         let counts = counts.map(|(now, before)| format!("counted on {now}, earlier on {before}"));

@@ -1,6 +1,6 @@
 //! What `keyviz-fanout status` prints: first what is wrong, then what runs, then every node, and last the hints.
 
-use std::{io, iter};
+use std::{collections::BTreeMap, io, iter};
 
 use bytesize::ByteSize;
 use jiff::Timestamp;
@@ -64,7 +64,14 @@ fn summary(status: &Status) -> String {
         (peers, ok) => format!("{ok} of {} ok", plural(peers, "peer")),
     };
     let running = format!("generation {} runs, {peers}", status.running.generation);
+    let Recording { cut_off, is_copying, not_copied, .. } = &status.running.history;
     let unusual = match status.traffic {
+        None | Some(Traffic { warnings: 0, .. }) if cut_off.is_some() => {
+            "a part of the history will be deleted".to_owned()
+        }
+        None | Some(Traffic { warnings: 0, .. }) if *is_copying && !not_copied.is_empty() => {
+            "this daemon can't copy the history of another one".to_owned()
+        }
         None | Some(Traffic { warnings: 0, has_writes: true }) => return format!("all well: {running}"),
         Some(Traffic { warnings: 0, .. }) => "nobody writes to the cluster".to_owned(),
         Some(Traffic { warnings, .. }) => {
@@ -161,6 +168,7 @@ fn fields(status: &Status, now: Timestamp) -> Vec<(&'static str, String)> {
     );
     fields.extend(watching(running.watch.as_deref()));
     fields.push(("history", history(&running.history, now)));
+    fields.extend(not_kept(&running.history).map(|text| ("", text)));
     fields.extend(recorders(status).map(|text| ("recorded by", text)));
     fields.push(("latency", latency(status)));
     fields.extend(source_errors(status, SourceKind::Metrics).map(|text| ("", text)));
@@ -235,6 +243,21 @@ fn history(recording: &Recording, now: Timestamp) -> String {
     let keys = hot_keys_error.as_ref().map(|error| format!(". No hot keys: {error}")).unwrap_or_default();
     let copying = if *is_copying { ", still copying what other daemons have recorded" } else { "" };
     format!("{stored}{written}, in {}{copying}{error}{keys}", dir.display())
+}
+
+/// What is not copied, or is deleted before its time.
+fn not_kept(Recording { not_copied, cut_off, is_limited_by_size, .. }: &Recording) -> impl Iterator<Item = String> {
+    let mut daemons: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (daemon, why) in not_copied {
+        daemons.entry(why).or_default().push(daemon);
+    }
+    let not_copied =
+        daemons.into_iter().map(|(why, daemons)| format!("can't copy everything from {}: {why}", listed(&daemons)));
+    let cut_off = cut_off
+        .map(|cut_off| format!("{} `keyviz-fanout reload --delete-now` deletes it at once.", cut_off.sentences()));
+    let size = is_limited_by_size
+        .then(|| "history.max_size is reached, so the history is shorter than history.keep".to_owned());
+    cut_off.into_iter().chain(size).chain(not_copied)
 }
 
 /// Which daemons record, if there can be others.

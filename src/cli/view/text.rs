@@ -8,6 +8,7 @@ use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 pub(in crate::cli) use crate::text::date;
 use crate::text::escape;
+pub(in crate::cli) use crate::text::moment;
 pub(super) use crate::{
     matrix::to_f64,
     text::{key, plural, thousands},
@@ -50,11 +51,6 @@ pub(in crate::cli) fn clock(unix_ms: i64) -> String {
 pub(in crate::cli) fn instant(unix_ms: i64) -> String {
     let day = Some(date(unix_ms)).filter(|day| *day != date(Timestamp::now().as_millisecond()));
     format!("{}{} UTC", day.map_or_else(String::new, |day| day + " "), clock(unix_ms))
-}
-
-/// A Unix time as `YYYY-MM-DD HH:MM UTC`.
-pub(in crate::cli) fn moment(unix_ms: i64) -> String {
-    format!("{} {:.5} UTC", date(unix_ms), clock(unix_ms))
 }
 
 /// Seconds in the two largest units: `45s`, `2h 5m`, `3d 4h`.

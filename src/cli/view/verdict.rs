@@ -15,7 +15,19 @@ pub fn render(report: &Report, out: &mut impl io::Write) -> io::Result<()> {
 }
 
 fn lines(report: &Report) -> Vec<String> {
-    let Report { result, generation, path, changes, pending_restart, errors, taken, renewed, lost } = report;
+    let Report {
+        result,
+        generation,
+        path,
+        changes,
+        pending_restart,
+        errors,
+        taken,
+        renewed,
+        lost,
+        cut_off,
+        is_deleted,
+    } = report;
     let mut lines: Vec<_> = lost.iter().map(|path| explain_lost(path)).collect();
     let indented = |change: &String| format!("  {change}");
     match result {
@@ -45,5 +57,13 @@ fn lines(report: &Report) -> Vec<String> {
     lines.extend(pending_restart.iter().map(|Pending { key, running, on_disk }| {
         format!("waits for a restart: {key} running {running}, on disk {on_disk}")
     }));
+    match cut_off {
+        Some(cut_off) if *is_deleted => lines.push(format!("deleted: {}", cut_off.what())),
+        Some(cut_off) => {
+            lines.push(format!("{} `keyviz-fanout reload --delete-now` deletes it at once.", cut_off.sentences()))
+        }
+        None if *is_deleted => lines.push("history.keep cuts nothing off, so nothing was deleted".to_owned()),
+        None => {}
+    }
     lines
 }

@@ -28,7 +28,7 @@ fn request(limits: &Arc<Limits>) -> Arc<Permit> {
 
 fn reserve(permit: &Arc<Permit>, bytes: u64) -> Result<Memory, Failure> {
     let mut memory = permit.memory();
-    task::block_on(memory.need(bytes, short_deadline())).map(|()| memory)
+    task::block_on(memory.grow(bytes, short_deadline())).map(|()| memory)
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn only_one_request_at_a_time_uses_the_second_half() {
 fn more_than_the_budget_is_refused_at_once() {
     let limits = limits();
     let mut memory = request(&limits).memory();
-    let refused = memory.need(BUDGET + 1, long_deadline()).now_or_never().unwrap().unwrap_err();
+    let refused = memory.grow(BUDGET + 1, long_deadline()).now_or_never().unwrap().unwrap_err();
     assert_eq!(refused.reason, Reason::TooLarge);
 }
 
@@ -70,7 +70,7 @@ fn a_request_that_waits_for_the_second_half_also_gets_memory_that_is_free_again(
     let second_half = reserve(&second, BUDGET / 4).unwrap();
     task::block_on(async {
         let mut memory = third.memory();
-        let mut waits = Box::pin(memory.need(MIB, long_deadline()));
+        let mut waits = Box::pin(memory.grow(MIB, long_deadline()));
         assert!(futures_util::poll!(&mut waits).is_pending());
         drop(held);
         waits.await.unwrap();
@@ -98,7 +98,7 @@ async fn read_all(permit: Arc<Permit>, answers: Vec<u64>) -> Result<(), Failure>
         let mut memory = permit.memory();
         task::spawn(async move {
             for part in 1..=4 {
-                memory.need(size * part / 4, long_deadline()).await?;
+                memory.grow(size * part / 4, long_deadline()).await?;
                 task::yield_now().await;
             }
             memory.shrink(size / 4);
@@ -142,4 +142,15 @@ fn a_node_that_we_left_less_than_half_of_the_time_is_not_to_blame() {
     };
     assert_eq!(reason(span / 3), Reason::Deadline);
     assert_eq!(reason(span * 2 / 3), Reason::Overload);
+}
+
+#[test]
+fn a_request_with_two_reservations_does_not_wait_for_itself() {
+    let limits = Arc::new(Limits::default());
+    limits.set_budget(BUDGET);
+    let (other, permit) = (limits.unlimited(), limits.unlimited());
+    let mut all = [(other.memory(), BUDGET / 2), (permit.memory(), BUDGET / 4), (permit.memory(), BUDGET / 4)];
+    for (memory, bytes) in &mut all {
+        assert!(matches!(memory.need(*bytes, long_deadline()).now_or_never(), Some(Ok(()))));
+    }
 }
