@@ -166,10 +166,7 @@ async fn read(
     let limit = rows.min(rows_before);
     let answers = history.run(move |store| answers(store, [now, before], limit)).await?;
     let shift_ms = query.shift_ms;
-    Ok((
-        task::spawn_blocking(move || Pair::new(answers.map(Answer::only_requests), counted, shift_ms)).await,
-        [memory, more_memory],
-    ))
+    Ok((task::spawn_blocking(move || Pair::new(answers, counted, shift_ms)).await, [memory, more_memory]))
 }
 
 /// Reads both times. A row can be one of the hottest at one of them only. It is read at the other one, too.
@@ -238,7 +235,8 @@ impl From<f64> for Rate {
 }
 
 impl Pair {
-    fn new(mut answers: [Answer; 2], counted: Counted, shift_ms: i64) -> Self {
+    fn new(answers: [Answer; 2], counted: Counted, shift_ms: i64) -> Self {
+        let mut answers = answers.map(Answer::only_requests);
         let step_ms = answers.iter().filter_map(|answer| answer.step_ms).max().unwrap_or(60_000);
         let is_joined = join_split(&mut answers);
         for Answer { table, step_ms: own, .. } in &mut answers {
@@ -719,6 +717,37 @@ mod tests {
 
     fn summaries(changes: Vec<Ranked>) -> Vec<String> {
         arranged(changes).into_iter().map(|change| change.summary).collect()
+    }
+
+    #[test]
+    fn a_node_that_is_missing_at_one_time_is_no_change() {
+        for (day_without, more_on_day, expected) in
+            [(0, 0, &[ChangeKind::Shrunk][..]), (0, 1, &[]), (1, 1, &[ChangeKind::Grown])]
+        {
+            let folder = tempfile::tempdir().unwrap();
+            let history = History::open(folder.path(), None).unwrap();
+            for (day, minute) in (0..2).flat_map(|day| (1..=10).map(move |minute| (day, minute))) {
+                let nodes = if day == day_without { vec![1] } else { vec![1, 2] };
+                let counts = [if day == more_on_day { 6000 } else { 600 }, 6000];
+                let rows = [route(1, "a", "m"), route(2, "m", "")].into_iter().zip(counts).take(nodes.len());
+                let column = Table::column(START + day * DAY_MS + minute * MINUTE_MS, nodes, rows);
+                history.store().add(Counted::Writes, MINUTE_MS, &column, &[]).unwrap();
+            }
+            let mut pair = compare(&history, Counted::Writes);
+            let changes = pair.certain(|pair| pair.changes_of_ranges(Series::Writes));
+            assert_eq!(changes.iter().map(|(_, change)| change.kind).collect::<Vec<_>>(), expected);
+            assert!(!pair.is_known());
+        }
+    }
+
+    #[test]
+    fn keys_that_were_recorded_as_stored_writes_are_not_compared() {
+        let folder = tempfile::tempdir().unwrap();
+        let history = History::open(folder.path(), None).unwrap();
+        add(&history, Counted::Keys, (0, 1), vec![(RowMeta { label: Some("redis".into()), ..key("cart") }, 72_000)]);
+        add(&history, Counted::Keys, (1, 1), vec![(key("cart"), 6000)]);
+        let pair = compare(&history, Counted::Keys);
+        assert!(!pair.is_known() && pair.changes_of_keys().is_empty());
     }
 
     #[test]

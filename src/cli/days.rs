@@ -142,8 +142,8 @@ fn export_day(client: &Client, folder: &Path, day: i64, oldest: i64) -> Result<V
         let path = folder.join(series.as_str()).join(format!("{}.parquet", date(day)));
         // Version 0.1.0 left this behind when it was killed.
         let _removed = fs::remove_file(path.with_extension("new"));
-        // A file that can't be read is worth nothing.
-        let before = File::open(&path).ok().map(|file| Day::read(file).unwrap_or_default());
+        // A file that can't be read may be somebody else's.
+        let before = path.exists().then(|| Day::read(&path).unwrap_or(Day { is_complete: true, ..Day::default() }));
         if before.as_ref().is_some_and(|before| before.is_complete) {
             outcomes.push(Outcome::Unchanged { is_complete: true });
             continue;
@@ -170,8 +170,8 @@ fn export_day(client: &Client, folder: &Path, day: i64, oldest: i64) -> Result<V
 
 impl Day {
     /// Also reads the files of version 0.1.0, which don't say whether they are complete.
-    fn read(file: File) -> Result<Self, ParquetError> {
-        let reader = SerializedFileReader::new(file)?;
+    fn read(path: &Path) -> Result<Self, ParquetError> {
+        let reader = SerializedFileReader::new(File::open(path)?)?;
         let mut about = reader.metadata().file_metadata().key_value_metadata().into_iter().flatten();
         let is_complete = about.any(|entry| entry.key == COMPLETE && entry.value.as_deref() == Some("true"));
         let mut day = Self { is_complete, ..Self::default() };

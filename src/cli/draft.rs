@@ -117,9 +117,9 @@ mod tests {
             let mut draft = Draft::for_user(&link).unwrap();
             draft.file.write_all(b"new").unwrap();
             if is_finished {
-                draft.finish().unwrap()
+                draft.finish().unwrap();
             } else {
-                drop(draft)
+                drop(draft);
             }
             assert_eq!(fs::read_to_string(&file).unwrap(), expected);
             assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);

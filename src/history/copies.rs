@@ -28,6 +28,9 @@ use crate::{
 /// The other daemon can be so many columns ahead without anything being missed here.
 const AHEAD: i64 = 3;
 
+/// The start and the end of a column, Unix milliseconds.
+type Span = (i64, i64);
+
 /// The counts of a group.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Copied {
@@ -160,7 +163,7 @@ impl Store {
 
     /// The own parts of a group, and the start and end of the columns that have another width in its time. Daemons downsample at
     /// different moments, and can have different values of `merge.step`. Such columns stay, because a copy would add to them.
-    fn parts_of_group(&self, group: Group) -> Result<(Vec<Stored>, Vec<(i64, i64)>), HistoryError> {
+    fn parts_of_group(&self, group: Group) -> Result<(Vec<Stored>, Vec<Span>), HistoryError> {
         let parts = self.parts(group.counted, group.from_ms + 1, i64::MAX)?.into_iter();
         let (mut own, others): (Vec<_>, Vec<_>) = parts
             .filter(|part| part.first_ms - part.step_ms < group.end_ms())

@@ -206,8 +206,11 @@ impl NoteSet {
 impl From<Notes> for NoteSet {
     fn from(Notes { notes, deleted, .. }: Notes) -> Self {
         let mut set = Self::default();
-        notes.into_iter().for_each(|note| set.insert(note, false));
-        deleted.into_iter().for_each(|note| set.insert(note, true));
+        for (all, is_deleted) in [(notes, false), (deleted, true)] {
+            for note in all {
+                set.insert(note, is_deleted);
+            }
+        }
         set
     }
 }

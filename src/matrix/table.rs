@@ -426,7 +426,9 @@ impl Sum {
             }
             last = Some(column);
         }
-        partial.into_iter().for_each(|column| self.table.nodes[column].clear());
+        for column in partial {
+            self.table.nodes[column].clear();
+        }
         let Self { mut table, has_data, .. } = self;
         keep_columns(&mut table.values, &has_data);
         keep_columns(&mut table.marks, &has_data);

@@ -18,11 +18,11 @@ use super::{
     state::{Duty, Failed, State},
 };
 use crate::{
-    history::{Inventory, NoteSet, Progress, Quality, TIMES, better_columns},
+    history::{Inventory, NoteSet, Progress, Quality, TIMES, UserNote, better_columns},
     replication::{Copying, ENOUGH, Needs, Other, Recorders},
 };
 
-const STEP: Duration = Duration::from_secs(60);
+const STEP: Duration = Duration::from_mins(1);
 const STEP_MS: i64 = 60_000;
 const HOSTS: usize = 4;
 /// Windows with faults, and then without. The second phase is longer than the time between two surveys.
@@ -59,6 +59,8 @@ struct World {
     best: BTreeMap<i64, u8>,
     /// The time and text of each note that was confirmed, and the numbers of its entries that nobody has deleted.
     confirmed: BTreeMap<(i64, String), BTreeSet<i64>>,
+    /// The ids that each host has told to those who wrote a note.
+    printed: [Vec<UserNote>; HOSTS],
 }
 
 fn nodes(column: u8) -> impl Iterator<Item = usize> {
@@ -94,7 +96,13 @@ impl World {
             Host { needs, always, state: None, disk: Disk::default(), is_full: false, side: false, node_since: 0 }
         };
         let hosts = (0..HOSTS).map(|_| host()).collect();
-        Self { hosts, random, start: Instant::now(), now_ms: 0, best: BTreeMap::new(), confirmed: BTreeMap::new() }
+        let (best, confirmed, printed) = Default::default();
+        let mut world = Self { hosts, random, start: Instant::now(), now_ms: 0, best, confirmed, printed };
+        // Version 0.1.0 has given the same number on each host.
+        for host in (0..HOSTS).filter(|host| world.hosts[*host].needs.keep_s > 300).collect::<Vec<_>>() {
+            world.write_note(host, 1, (1, format!("of host {host}")));
+        }
+        world
     }
 
     fn run(&mut self) {
@@ -111,7 +119,9 @@ impl World {
             }
             let mut order: Vec<_> = (0..HOSTS).collect();
             self.random.shuffle(&mut order);
-            order.into_iter().for_each(|host| self.round(host));
+            for host in order {
+                self.round(host);
+            }
         }
     }
 
@@ -141,21 +151,27 @@ impl World {
         else {
             return;
         };
-        let note = (self.random.i64(1..3), self.random.choice(["a", "b"]).unwrap().to_owned());
         match self.random.u8(..8) {
             0 => {
-                let number = self.now_ms + i64::try_from(host).unwrap();
-                disk.notes.add(number, note.0, note.1.clone());
-                self.confirmed.entry(note).or_default().insert(number);
+                let note = (self.random.i64(1..3), self.random.choice(["a", "b"]).unwrap().to_owned());
+                self.write_note(host, self.now_ms + i64::try_from(host).unwrap(), note);
             }
             1 => {
-                let Some(shown) = disk.notes.find(note.0, &note.1) else { return };
                 let seen = disk.notes.to_copy().notes;
-                assert!(disk.notes.delete(shown.id));
-                self.confirmed.entry(note).or_default().retain(|number| seen.iter().all(|seen| seen.id != *number));
+                let Some(note) = self.random.choice(&self.printed[host]).filter(|note| disk.notes.delete(note.id))
+                else {
+                    return;
+                };
+                let numbers = self.confirmed.entry((note.unix_ms, note.text.clone())).or_default();
+                numbers.retain(|number| seen.iter().all(|seen| (seen.id, &seen.text) != (*number, &note.text)));
             }
             _ => {}
         }
+    }
+
+    fn write_note(&mut self, host: usize, number: i64, note: (i64, String)) {
+        self.printed[host].push(self.hosts[host].disk.notes.add(number, note.0, note.1.clone()));
+        self.confirmed.entry(note).or_default().insert(number);
     }
 
     fn kept(&self, host: usize) -> Range<i64> {

@@ -9,6 +9,7 @@ mod days;
 mod faults;
 mod files;
 mod node;
+mod retention;
 mod sources;
 mod twins;
 

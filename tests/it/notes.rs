@@ -113,11 +113,22 @@ fn notes_are_written_in_the_terminal_and_saved_with_an_incident() {
     let id = second.split_once("--delete ").unwrap().1.split('`').next().unwrap();
     assert!(run(&["note"]).contains("a mistake"));
     run(&["note", "--delete", id]);
+    for (words, meant) in [(&["list"][..], "lists all notes"), (&["delete", "7"], "note --delete 7")] {
+        let refused = daemon.command(&[&["note"], words].concat());
+        assert!(
+            refused.status.code() == Some(2) && String::from_utf8_lossy(&refused.stderr).contains(meant),
+            "{refused:?}"
+        );
+    }
     let list = run(&["note"]);
     assert!(list.contains(" UTC  Deployed 4.2") && !list.contains("a mistake"), "{list}");
 
     let file = folder.path().join("incident.json");
     run(&["export", file.to_str().unwrap()]);
+    // A time without data does not replace the file.
+    assert_eq!(daemon.command(&["export", "--to", "2001-01-01", file.to_str().unwrap()]).status.code(), Some(1));
+    let literal = keyviz(&["note", "--url", &format!("http://{}", daemon.address), "--", "list"]).output().unwrap();
+    assert!(literal.stdout.starts_with(b"noted at 20"), "{literal:?}");
     let (_open, address) = open(&file);
     let (status, saved) = json_at(address, PATH);
     assert_eq!((status, texts(&saved)), (200, vec!["Deployed 4.2"]));

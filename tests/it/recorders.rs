@@ -138,6 +138,25 @@ fn a_long_history_is_copied_to_the_daemons_that_record_and_then_they_are_enough(
 }
 
 #[test]
+fn what_a_stand_in_has_recorded_stays_when_the_others_come_back() {
+    task::block_on(async {
+        let (_folder, hosts) = start(3, "auto");
+        wait_for_recorders(&hosts, 3, &[1, 2]).await;
+        wait_for_windows(&hosts, 1, true).await;
+        hosts.stop_daemon(1).await;
+        hosts.stop_daemon(2).await;
+        let later = Timestamp::now().as_millisecond() + 2000;
+        let recorded =
+            eventually("the stand-in", async || hosts.recorded_until(3).await.filter(|until| *until > later)).await;
+        (1..=3).for_each(|node| hosts.restart_node(node, recorded));
+        hosts.start_daemon(1);
+        hosts.start_daemon(2);
+        wait_for_windows(&hosts, 1, true).await;
+        wait_for_recorders(&hosts, 3, &[1, 2]).await;
+    });
+}
+
+#[test]
 fn one_daemon_asks_for_hot_keys_and_the_next_one_copies_them() {
     const KEYS: &str = "/admin/api/v1/keyviz/matrix?by=key";
     task::block_on(async {
@@ -232,11 +251,11 @@ fn a_daemon_tells_only_those_of_its_cluster_that_it_records() {
 fn a_daemon_that_records_more_than_the_others_goes_on() {
     task::block_on(async {
         let folder = tempfile::tempdir().unwrap();
-        let hosts = Hosts::start(4, SECOND, 20, folder.path().to_owned(), "auto");
-        for (number, hot_keys) in [(1, false), (2, false), (3, true), (4, false)] {
-            hosts.start_daemon_with(number, &format!("history.hot_keys = {hot_keys}"));
+        let hosts = Hosts::start(5, SECOND, 20, folder.path().to_owned(), "auto");
+        for (number, hot_keys, days) in [(1, false, 7), (2, false, 7), (3, true, 7), (4, false, 1), (5, false, 30)] {
+            hosts.start_daemon_with(number, &format!("history.hot_keys = {hot_keys}\nhistory.keep = '{days}days'"));
         }
-        wait_for_recorders(&hosts, 4, &[1, 2, 3]).await;
+        wait_for_recorders(&hosts, 5, &[1, 2, 3, 5]).await;
     });
 }
 
@@ -293,6 +312,20 @@ fn another_daemon_gets_the_callers_session_and_its_answer_is_passed_on() {
     let from_aggregator = [("Cookie", "admin_session=of-user"), ("X-Admin-Fanout-Peer", "1")];
     assert_eq!(daemon.send(get(MATRIX_PATH, &from_aggregator)).status, 200);
     assert_eq!(network.calls(RECORDER, MATRIX_PATH).len(), calls);
+}
+
+#[test]
+fn a_session_gets_no_more_through_another_daemon_than_the_nodes_allow() {
+    const NOTES: &str = "/admin/api/v1/keyviz/notes";
+    let (network, daemon) = beside_recorder(OPEN, NodeAnswer::new(200, "{}"));
+    network.set_answer(RECORDER, NOTES, NodeAnswer::new(200, r#"{"notes":[]}"#));
+    task::block_on(eventually("the notes of the other daemon", async || {
+        (daemon.respond(get(NOTES, &[("Cookie", "admin_session=of-user")])).await.status == 200).then_some(())
+    }));
+    network.set_answer(A, "/admin/api/v1/keyviz/hotkeys", NodeAnswer::error(403, "forbidden"));
+    assert_eq!(daemon.ask(&format!("{MATRIX_PATH}?by=key")).status, 403);
+    network.set_answer(A, MATRIX_PATH, NodeAnswer::error(401, "unauthenticated"));
+    assert_eq!(daemon.ask(NOTES).status, 401);
 }
 
 #[test]

@@ -60,7 +60,7 @@ fn lines(report: &Report) -> Vec<String> {
     match cut_off {
         Some(cut_off) if *is_deleted => lines.push(format!("deleted: {}", cut_off.what())),
         Some(cut_off) => {
-            lines.push(format!("{} `keyviz-fanout reload --delete-now` deletes it at once.", cut_off.sentences()))
+            lines.push(format!("{} `keyviz-fanout reload --delete-now` deletes it at once.", cut_off.sentences()));
         }
         None if *is_deleted => lines.push("history.keep cuts nothing off, so nothing was deleted".to_owned()),
         None => {}

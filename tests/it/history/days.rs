@@ -45,7 +45,8 @@ fn each_recorded_day_is_saved_once() {
     let daemon = DaemonProcess::start(&format!("fanout.peers = ['127.0.0.1:1']\n{history}"));
     let days = folder.path().join("days");
     let (code, text) = export(&daemon, &days, &["--from", "2026-12-13 07:00", "--to", "2026-12-14"]);
-    assert_eq!((code, text.lines().count()), (Some(0), 4), "{text}");
+    assert_eq!((code, text.matches("saved ").count()), (Some(0), 4), "{text}");
+    assert!(text.contains("2026-12-13 has gaps, or lacks a node"), "{text}");
     assert_eq!(files(&days, "reads"), ["2026-12-13.parquet"]);
     // The rest of a command that was killed.
     fs::write(days.join("writes/2026-12-12.new"), "half a file").unwrap();
@@ -66,7 +67,8 @@ fn each_recorded_day_is_saved_once() {
     fs::write(&first, "of the user").unwrap();
     fs::remove_file(days.join("writes").join(&names[1])).unwrap();
     let (code, text) = export(&daemon, &days, &["--to", "2026-12-15"]);
-    assert_eq!((code, text), (Some(0), format!("saved {}/writes/{}\n", days.display(), names[1])));
+    assert_eq!((code, text.matches("saved ").count()), (Some(0), 1), "{text}");
+    assert!(text.starts_with(&format!("saved {}/writes/{}\n", days.display(), names[1])), "{text}");
     assert_eq!(fs::read_to_string(&first).unwrap(), "of the user");
     let (code, text) = export(&daemon, &days, &["--to", "2026-12-15"]);
     assert!(code == Some(0) && text.starts_with("nothing to do"), "{text}");
@@ -118,4 +120,28 @@ fn without_a_history_there_are_no_days() {
     let daemon = DaemonProcess::start(&format!("fanout.peers = ['{}']\n", node.name()));
     let (code, text) = export(&daemon, &folder.path().join("days"), &[]);
     assert!(code == Some(1) && text.contains("has recorded nothing yet"), "{text}");
+}
+
+#[test]
+fn a_day_with_a_gap_is_written_again_when_the_history_has_more_and_idle_windows_have_a_row() {
+    let folder = tempfile::tempdir().unwrap();
+    let noon = (jiff::Timestamp::now().as_millisecond().div_euclid(DAY_MS) - 3) * DAY_MS + DAY_MS / 2;
+    let (node, days) = (Node::start("n1"), folder.path().join("days"));
+    let add = |seconds: std::ops::Range<i64>, writes| {
+        seconds.for_each(|nth| node.add(noon + nth * 1000, &[count("a", writes)]))
+    };
+    add(1..4, 7);
+    add(4..6, 0);
+    let daemon = DaemonProcess::start(&config(folder.path(), &[&node], ""));
+    let exported = |columns| {
+        wait_for_columns(&daemon, columns);
+        let (code, text) = export(&daemon, &days, &["--to", "2days"]);
+        assert!(code == Some(0) && text.contains("is left out: nothing is recorded of this day"), "{text}");
+        let [file] = &files(&days, "writes")[..] else { panic!("one day") };
+        let rows = read(&days.join("writes").join(file));
+        rows.iter().map(|row| format!("{} {}", field(row, "bucket_id"), field(row, "count"))).collect::<Vec<_>>()
+    };
+    assert_eq!(exported(5), [r#""a" 7"#, r#""a" 7"#, r#""a" 7"#, r#""idle" 0"#, r#""idle" 0"#]);
+    add(6..8, 9);
+    assert_eq!(exported(7).iter().filter(|row| *row == r#""a" 9"#).count(), 2);
 }
