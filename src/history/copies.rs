@@ -128,7 +128,7 @@ impl Store {
     pub(crate) fn take_over(&mut self, group: Group, copied: Copied, members: &Members) -> Result<Taken, HistoryError> {
         let (nodes, mut theirs) = copied.unpack(group)?;
         let (own, other_widths) = self.parts_of_group(group)?;
-        let (recorded, oldest) = (self.recorded(group.counted)?, self.kept_from_ms());
+        let (recorded, oldest) = (self.recorded(group.counted)?, self.copied_from_ms());
         let newest = self.newest(group.counted)?.filter(|_| group.counted == Counted::Commands);
         let taken = self.change(|writer| {
             let (known, both) = (writer.sum(group, &own)?, Both::of(writer, &recorded, &nodes, members)?);
@@ -182,7 +182,7 @@ impl Store {
     /// Adds who led, joined, left and restarted.
     pub(crate) fn copy_facts(&mut self, theirs: &Inventory) -> Result<(), HistoryError> {
         let known: HashSet<Event> = self.all_events()?.into_iter().collect();
-        let is_new = |event: &&Event| event.unix_ms >= self.kept_from_ms() && !known.contains(event);
+        let is_new = |event: &&Event| event.unix_ms >= self.copied_from_ms() && !known.contains(event);
         let new: Vec<_> = theirs.events.iter().filter(is_new).cloned().collect();
         self.add_facts(&new, &[])?;
         self.copy_leaders(&theirs.leaders, &theirs.retired)

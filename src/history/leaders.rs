@@ -107,7 +107,7 @@ impl Store {
     pub(super) fn copy_leaders(&mut self, leaders: &[Leader], retired: &[Retired]) -> Result<(), HistoryError> {
         let known: HashSet<Retired> = self.retired_after(i64::MIN)?.into_iter().collect();
         let tombstones: HashSet<&Leader> = known.iter().chain(retired).map(|(leader, _)| leader).collect();
-        let oldest = self.kept_from_ms();
+        let oldest = self.copied_from_ms();
         self.change(|writer| {
             let mut new = retired.iter().filter(|retired| retired.1 >= oldest && !known.contains(retired));
             new.try_for_each(|retired| writer.add_retired(retired))?;

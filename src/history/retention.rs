@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     MIN_FREE, TIMES,
-    file::{self, COLUMNS_PER_PART, Counted, HistoryError, Store},
+    file::{self, COLUMNS_PER_PART, HistoryError, Store},
     notes,
     space::free_bytes,
     upkeep::DAY_MS,
@@ -42,6 +42,8 @@ pub(super) struct Retention {
     generation: u64,
     /// Notes and events before this time are hidden. Unix milliseconds.
     from_ms: i64,
+    /// The same by the clock alone, also if nothing confirms it.
+    copied_from_ms: i64,
     /// Parts are hidden if their last column ends at this time or before.
     hidden_until_ms: Option<i64>,
     /// How long this daemon has run without a jump of the clock.
@@ -137,6 +139,7 @@ impl Store {
         self.retention.limits = Some(limits.clone());
         self.retention.generation = generation;
         self.retention.from_ms = confirmed_ms.saturating_sub(keep_ms);
+        self.retention.copied_from_ms = now_ms.saturating_sub(keep_ms);
         self.retention.hidden_until_ms = columns_before(&self.db, self.retention.from_ms)?.map(|(_, last)| last);
         if stored.as_ref() == Some(&limits) {
             return Ok(true);
@@ -157,9 +160,14 @@ impl Store {
         self.retention.limits.as_ref().map_or(Ok(None), |limits| limits.cut_off(&self.db, self.retention.from_ms))
     }
 
-    /// Notes and events before this time are not shown, and nothing before it is copied. Unix milliseconds.
-    pub(crate) fn kept_from_ms(&self) -> i64 {
+    /// Notes and events before this time are not shown. Unix milliseconds.
+    pub(super) fn kept_from_ms(&self) -> i64 {
         self.retention.from_ms
+    }
+
+    /// Nothing before this time is taken from other daemons. Unix milliseconds.
+    pub(crate) fn copied_from_ms(&self) -> i64 {
+        self.retention.copied_from_ms
     }
 
     /// Parts are not shown unless their last column ends after this time.
@@ -204,9 +212,9 @@ fn columns_before(db: &Connection, from_ms: i64) -> Result<Option<(i64, i64)>, H
 /// Nothing may be deleted because of that, so the pause does not count before there is a whole day after it: of recorded data, or
 /// of `running`, because a daemon that stands by records nothing.
 fn confirmed_time(db: &Connection, running: Option<&RangeInclusive<i64>>, now_ms: i64) -> Result<i64, HistoryError> {
-    let newest = "SELECT first_ms, last_ms FROM part WHERE series = ?1 AND first_ms <= ?2 ORDER BY first_ms DESC";
+    let newest = "SELECT first_ms, last_ms FROM part WHERE first_ms <= ?1 ORDER BY first_ms DESC";
     let mut select = db.prepare_cached(newest)?;
-    let mut parts = select.query(params![Counted::Writes.as_str(), now_ms])?;
+    let mut parts = select.query([now_ms])?;
     let mut since_pause = running.map(|ran| (*ran.start(), *ran.end()));
     let mut is_confirmed = since_pause.is_some_and(|(start, end)| end - start >= DAY_MS);
     while let Some(part) = parts.next()? {
@@ -235,7 +243,7 @@ mod tests {
     use super::*;
     use crate::{
         config,
-        history::{History, Rows, Wanted},
+        history::{Counted, History, Rows, Wanted},
         matrix::{RowMeta, Table},
     };
 

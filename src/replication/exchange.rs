@@ -120,7 +120,7 @@ impl Copying {
         let theirs: Inventory = other.get(own, (HISTORY_PATH, &format!("{ALL}=1"))).await?;
         share_notes(own, history, other, false).await?;
         let groups = history.run(|store| store.inventory()).await?.differences(&theirs, merged);
-        let oldest = history.run(move |store| store.copy_facts(&theirs).map(|()| store.kept_from_ms())).await?;
+        let oldest = history.run(move |store| store.copy_facts(&theirs).map(|()| store.copied_from_ms())).await?;
         let limits = &own.snapshot.config.history;
         let has_keys = |group: &Group| group.counted == Counted::Keys;
         for (group, fingerprint) in groups.into_iter().filter(|(group, _)| limits.hot_keys || !has_keys(group)) {

@@ -50,7 +50,7 @@ pub(crate) async fn share_notes(
     let theirs = fetch(own, other).await?;
     let (is_set, theirs) = (theirs.is_set, NoteSet::from(theirs));
     let merged = history.run(move |store| {
-        let (oldest, merge) = (store.kept_from_ms(), if is_set { NoteSet::merge } else { NoteSet::merge_earlier });
+        let (oldest, merge) = (store.copied_from_ms(), if is_set { NoteSet::merge } else { NoteSet::merge_earlier });
         store.edit_notes(|notes| merge(notes, &theirs, oldest))?;
         Ok((store.note_set()?, theirs))
     });

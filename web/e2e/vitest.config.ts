@@ -6,6 +6,8 @@ export default defineConfig({
   test: {
     include: ["*.spec.ts"],
     maxWorkers: 3,
+    // The files share no state, and to load Playwright for each one takes a second of a core.
+    isolate: false,
     testTimeout: 300_000,
     hookTimeout: 300_000,
     expect: { poll: { timeout: 60_000 } },
