@@ -4,7 +4,7 @@
 //! It has the daemon's own answers, one matrix for each series, so other programs can read it, too:
 //!
 //! ```json
-//! {"incident": 1, "cluster": {"node_id": "n1"}, "findings": {"findings": []}, "commands": null, "notes": null, "keys": null, "matrices": [{"series": "reads"}]}
+//! {"incident": 1, "cluster": {"node_id": "n1"}, "findings": {"findings": []}, "commands": null, "notes": null, "signals": null, "keys": null, "matrices": [{"series": "reads"}]}
 //! ```
 
 use std::{
@@ -25,7 +25,10 @@ use serde::{
 };
 use serde_json::{Value, value::RawValue};
 
-use crate::matrix::{Cells, Extras, Frame, MatrixQuery, Note, RowMeta, Series, TableBuilder, keep_hottest, to_notes};
+use crate::{
+    matrix::{Cells, Extras, Frame, MatrixQuery, Note, RowMeta, Series, TableBuilder, keep_hottest, to_notes},
+    signals::Signals,
+};
 
 /// The largest file that is read, bytes. Five matrices of 1,024 rows and 4,320 columns have 1.5 GB if every number has 20 digits.
 const MAX_SIZE: u64 = 16 << 30;
@@ -33,13 +36,16 @@ const MAX_SIZE: u64 = 16 << 30;
 /// The version of the format. A change that this version can't read gets another number.
 const VERSION: u32 = 1;
 
-/// The start of a file. The matrix of the hot keys follows, or `null`. Then [`MATRICES`], the matrices with commas between them, and
-/// [`END`].
+/// The start of a file. The signals follow, [`KEYS`] and the matrix of the hot keys; both can be `null`. Then [`MATRICES`], the
+/// matrices with commas between them, and [`END`].
 pub(crate) fn start(cluster: &Value, findings: &Value, commands: &Value, notes: &Value) -> String {
     format!(
-        "{{\"incident\":{VERSION},\"cluster\":{cluster},\"findings\":{findings},\"commands\":{commands},\"notes\":{notes},\"keys\":"
+        "{{\"incident\":{VERSION},\"cluster\":{cluster},\"findings\":{findings},\"commands\":{commands},\"notes\":{notes},\"signals\":"
     )
 }
+
+/// What is between the signals and the hot keys.
+pub(crate) const KEYS: &str = ",\"keys\":";
 
 /// What is between the hot keys and the matrices of the key ranges.
 pub(crate) const MATRICES: &str = ",\"matrices\":[";
@@ -58,6 +64,8 @@ pub(crate) struct Incident {
     pub(crate) commands: Option<Box<RawValue>>,
     /// What people noted. `None` if the file does not say it.
     pub(crate) notes: Option<Box<RawValue>>,
+    /// `None` if the file has none, or those of a newer version.
+    pub(crate) signals: Option<Signals>,
     /// The hot keys. `None` if who saved the file could not see them, or if they were not recorded.
     keys: Option<Saved>,
     matrices: Vec<Saved>,
@@ -151,6 +159,7 @@ impl<'de> Visitor<'de> for Fields<'_> {
                 "findings" => incident.findings = map.next_value()?,
                 "commands" => incident.commands = map.next_value()?,
                 "notes" => incident.notes = map.next_value()?,
+                "signals" => incident.signals = serde_json::from_str(map.next_value::<Box<RawValue>>()?.get()).ok(),
                 "keys" => incident.keys = map.next_value()?,
                 "matrices" => matrices = Some(map.next_value()?),
                 _ if is_first => break,

@@ -65,6 +65,7 @@ mod recorder;
 mod replication;
 mod report;
 pub mod session;
+mod signals;
 mod text;
 mod words;
 

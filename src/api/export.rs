@@ -15,17 +15,18 @@ use super::{
     State, answer,
     error::{ApiError, ErrorCode, json},
     notes::notes,
-    questions::{ask_local, context, find},
+    questions::{ask_local, context, find, find_signals, serialized},
 };
 use crate::{
     compare::COMPARE_PATH,
     daemon::Access,
     incident::{self, Incident},
     matrix::Series,
-    query::{CELL_PATH, COMMANDS_PATH, FINDINGS_PATH, FindingsQuery, commands_answer, recorded_keys},
+    query::{CELL_PATH, COMMANDS_PATH, FINDINGS_PATH, FindingsQuery, SIGNALS_PATH, commands_answer, recorded_keys},
     questions::{CLUSTER_PATH, Cluster, HOT_KEYS_PATH, MATRIX_PATH, MatrixQuery, selected_nodes},
     replication::NOTES_PATH,
     report::REPORT_PATH,
+    signals::Selection,
 };
 
 /// The path of the export.
@@ -52,13 +53,16 @@ pub(super) async fn export(access: Access, text: String) -> Result<Response, Api
     about.to_unix_ms = about.to_unix_ms.or_else(|| Some(Timestamp::now().as_millisecond()));
     let findings = find(&access, about).await.ok();
     let notes = notes(&access, about).await.ok();
-    let (mut commands, mut keys) = (None, None);
+    let (mut commands, mut signals, mut keys) = (None, None, None);
     if let Some(history) = history {
         if query.from_unix_ms.is_none() {
             // Without a start, save everything.
             let (_, times, _) = history.run(|store| store.facts()).await.unwrap_or_default();
             query.from_unix_ms = times.map(|(oldest, _)| oldest);
         }
+        let wanted = Selection::of((query.from_unix_ms, query.to_unix_ms));
+        // A copy does not keep the permit of its request, which the next ones may need.
+        signals = find_signals(&access, &history, wanted).await.ok().map(|json| Bytes::from(json.concat()));
         if let Ok(context) = context(&access).await {
             commands = commands_answer(&context, &history, &query).await.ok().flatten();
             if access.history_with_keys().await.is_ok() {
@@ -76,7 +80,8 @@ pub(super) async fn export(access: Access, text: String) -> Result<Response, Api
     };
     let [first, others @ ..] = Series::ALL;
     let keys = keys.unwrap_or_else(|| vec!["null".into()]);
-    let mut file = [vec![start.into()], keys, vec![incident::MATRICES.into()], ask(first).await?].concat();
+    let start = vec![start.into(), signals.unwrap_or_else(|| "null".into()), incident::KEYS.into()];
+    let mut file = [start, keys, vec![incident::MATRICES.into()], ask(first).await?].concat();
     let (parts, sent) = channel::bounded(1);
     // Ask for the next series when the last one is sent. So there is never more than one in memory.
     task::spawn(async move {
@@ -126,6 +131,15 @@ pub(crate) fn show_saved(app: &mut Server<State>, incident: Incident) {
         });
     }
     let incident = Arc::new(incident);
+    let saved = Arc::clone(&incident);
+    app.at(SIGNALS_PATH).get(move |request| {
+        let incident = Arc::clone(&saved);
+        answer(request, async move |request| {
+            let wanted = Selection::parse(request.url().query().unwrap_or_default())?;
+            let saved = incident.signals.as_ref().ok_or_else(|| ApiError::not_found("the file has no signals"))?;
+            Ok(serialized(&wanted.apply(saved)))
+        })
+    });
     app.at(MATRIX_PATH).get(move |request| {
         let incident = Arc::clone(&incident);
         answer(request, |request| saved_matrix(request, incident))

@@ -30,11 +30,12 @@ use crate::{
     compare::COMPARE_PATH,
     daemon::{Access, Active, UserKeys},
     nodes::{ASKED_FOR_HEADER, AskedFor, Credentials, GUARD_HEADER, Guard, READY_PATH},
-    query::{CELL_PATH, COMMANDS_PATH, FINDINGS_PATH},
+    query::{CELL_PATH, COMMANDS_PATH, FINDINGS_PATH, SIGNALS_PATH},
     questions::{CLUSTER_PATH, COUNTERS_PATH, HOT_KEYS_PATH, MATRIX_PATH, MatrixQuery, selected_nodes},
     replication::HISTORY_PATH,
     replication::NOTES_PATH,
     report::REPORT_PATH,
+    signals::Selection,
 };
 use error::{ApiError, ErrorCode, json};
 
@@ -53,7 +54,7 @@ pub(crate) const LOGIN_PATH: &str = "/admin/api/v1/auth/login";
 const LOGOUT_PATH: &str = "/admin/api/v1/auth/logout";
 
 /// Every route that a node gets if it mounts this app. `/` and [`SIGN_IN_ROUTES`] belong to the node.
-const ROUTES: [&str; 20] = [
+const ROUTES: [&str; 21] = [
     MATRIX_PATH,
     CELL_PATH,
     COMPARE_PATH,
@@ -62,6 +63,7 @@ const ROUTES: [&str; 20] = [
     FINDINGS_PATH,
     REPORT_PATH,
     COMMANDS_PATH,
+    SIGNALS_PATH,
     COUNTERS_PATH,
     NOTES_PATH,
     HISTORY_PATH,
@@ -128,6 +130,7 @@ pub fn app(service: Arc<Service>) -> Server<Arc<Service>> {
     app.at(FINDINGS_PATH).get(|request| answer_caller(request, questions::findings));
     app.at(REPORT_PATH).get(|request| answer_caller(request, report::report));
     app.at(COMMANDS_PATH).get(|request| answer_caller(request, questions::commands));
+    app.at(SIGNALS_PATH).get(|request| answer_caller(request, questions::signals));
     app.at(COUNTERS_PATH).get(|request| answer_caller(request, questions::counters));
     app.at(NOTES_PATH)
         .get(|request| answer_caller(request, notes::list))
@@ -165,14 +168,24 @@ where
 
 /// These are answered from the history. So a daemon that does not record asks one that does, except for single nodes: they have no
 /// history, and each daemon may have other names for them.
-const RECORDED_ROUTES: [&str; 8] =
-    [MATRIX_PATH, CELL_PATH, HOT_KEYS_PATH, EXPORT_PATH, FINDINGS_PATH, COMMANDS_PATH, COMPARE_PATH, REPORT_PATH];
+const RECORDED_ROUTES: [&str; 9] = [
+    MATRIX_PATH,
+    CELL_PATH,
+    HOT_KEYS_PATH,
+    EXPORT_PATH,
+    FINDINGS_PATH,
+    COMMANDS_PATH,
+    SIGNALS_PATH,
+    COMPARE_PATH,
+    REPORT_PATH,
+];
 
 /// Whether the answer to one of [`RECORDED_ROUTES`] has user keys.
 fn user_keys(path: &str, query: &str) -> UserKeys {
     match path {
         HOT_KEYS_PATH => UserKeys::Always,
         MATRIX_PATH if MatrixQuery::parse(query).is_ok_and(|query| query.by_key) => UserKeys::Always,
+        SIGNALS_PATH if Selection::parse(query).is_ok_and(|wanted| wanted.names_user_keys()) => UserKeys::Always,
         MATRIX_PATH | CELL_PATH | COMMANDS_PATH => UserKeys::Never,
         _ => UserKeys::IfAllowed,
     }

@@ -19,13 +19,14 @@ use crate::{
     nodes::{Answers, AskedFor, Caller, Context, Failure, Question, Snapshot},
     query::{
         CellQuery, Coverage, FindingsAnswer, FindingsQuery, NoCell, cluster_cell, cluster_findings, commands_answer,
-        recorded_hot_keys, recorded_keys,
+        recorded_hot_keys, recorded_keys, recorded_signals,
     },
     questions::{
         Cluster, HOTKEYS_DISABLED, HotKeys, HotKeysQuery, InvalidHotKeysQuery, MatrixQuery, NO_SNAPSHOT, NoHotKeys,
         NoMatrix, OwnHotKeys, OwnMatrix, hot_keys, selected_nodes,
     },
     replication::copy_for_daemon,
+    signals::Selection,
 };
 
 /// Answers a path of your own with what all nodes answer to `Q`. `A` combines their answers.
@@ -173,6 +174,34 @@ pub(super) async fn commands(access: Access, query: String) -> Result<Response, 
     let answer = commands_answer(&context, &history, &query).await;
     let answer = answer.map_err(|why| ApiError::not_reserved(&context.snapshot, &why))?;
     Ok(serialized(&answer.ok_or_else(missing)?))
+}
+
+/// `/admin/api/v1/keyviz/signals`
+pub(super) async fn signals(access: Access, query: String) -> Result<Response, ApiError> {
+    let (wanted, history) = (Selection::parse(&query)?, access.history().await?);
+    let history =
+        history.ok_or_else(|| ApiError::not_found("signals are made of what is recorded; set history.dir"))?;
+    Ok(in_parts(find_signals(&access, &history, wanted).await?))
+}
+
+/// The signals as JSON. Only those who may see user keys get them.
+pub(super) async fn find_signals(
+    access: &Access,
+    history: &Arc<History>,
+    wanted: Selection,
+) -> Result<Vec<Bytes>, ApiError> {
+    let wanted = if wanted.names_user_keys() {
+        access.history_with_keys().await.map(|_| wanted)?
+    } else if wanted.kinds.is_empty() && access.history_with_keys().await.is_ok() {
+        wanted
+    } else {
+        wanted.without_user_keys()
+    };
+    let context = context(access).await?;
+    let found = recorded_signals(&context, history, &wanted).await;
+    let (signals, _memory) = found.map_err(|why| ApiError::not_reserved(&context.snapshot, &why))?;
+    let json = context.compute(move || serde_json::to_vec(&signals).unwrap_or_default()).await;
+    Ok(context.permit.memory().hold(vec![json.into()]))
 }
 
 /// `/admin/api/v1/keyviz/counters`: those of the node on this host, for daemons that can't reach its metrics.

@@ -3,6 +3,8 @@
 //! The daemon is asked for one hour at a time, so a day of any size needs little memory, here and there. Each hour becomes a
 //! row group. A day with gaps is written again if the history gets more of it, for example from another daemon.
 
+mod signals;
+
 use std::{
     collections::{BTreeMap, HashMap},
     fs::{self, File, TryLockError},
@@ -68,6 +70,9 @@ const TIME_AND_COUNT: [usize; 2] = [0, 7];
 /// A file says under this key whether all nodes are in all windows of its day.
 const COMPLETE: &str = "keyviz.complete";
 
+/// A file without counts has [`Day::hours`] under this key, as JSON.
+const HOURS: &str = "keyviz.hours";
+
 /// The `bucket_id` of the row for a window in which all nodes have counted nothing. Without it, an average would skip such windows.
 const IDLE: &str = "idle";
 
@@ -120,6 +125,9 @@ pub(super) fn export(args: &ExportArgs, client: &Client) -> Result {
             print_message(Level::Warn, &format!("{} {why}; the next export tries again", date(day)));
         }
         is_up_to_date &= outcomes.iter().all(|outcome| matches!(outcome, Outcome::Unchanged { .. }));
+        if !matches!(outcomes.last(), Some(Outcome::NotReported)) {
+            is_up_to_date &= !signals::export_day(client, folder, day)?;
+        }
         incomplete += u64::from(day >= oldest && outcomes.contains(&Outcome::Unchanged { is_complete: false }));
     }
     if is_up_to_date {
@@ -172,8 +180,12 @@ impl Day {
     /// Also reads the files of version 0.1.0, which don't say whether they are complete.
     fn read(path: &Path) -> Result<Self, ParquetError> {
         let reader = SerializedFileReader::new(File::open(path)?)?;
-        let mut about = reader.metadata().file_metadata().key_value_metadata().into_iter().flatten();
-        let is_complete = about.any(|entry| entry.key == COMPLETE && entry.value.as_deref() == Some("true"));
+        let entries = reader.metadata().file_metadata().key_value_metadata();
+        let about = |key: &str| entries?.iter().find(|entry| entry.key == key)?.value.as_deref();
+        let is_complete = about(COMPLETE) == Some("true");
+        if let Some(hours) = about(HOURS) {
+            return Ok(Self { hours: serde_json::from_str(hours).unwrap_or_default(), is_complete });
+        }
         let mut day = Self { is_complete, ..Self::default() };
         for group in (0..reader.num_row_groups()).filter(|_| !is_complete) {
             let (group, mut numbers) = (reader.get_row_group(group)?, [Vec::new(), Vec::new()]);

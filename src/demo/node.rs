@@ -211,6 +211,22 @@ impl Node {
                 let _infallible = writeln!(text, "{name}_bucket{{{labels}}} {count:.0}");
             }
         }
+        // The mean times that fit these shares.
+        for (command, seconds) in [("GET", reads * 0.0006), ("SET", writes * 0.0026 + slow_writes * 0.019)] {
+            let _infallible = writeln!(text, "{name}_sum{{command=\"{command}\",outcome=\"success\"}} {seconds:.3}");
+        }
+        text + &self.raft_metrics()
+    }
+
+    /// Which groups the node leads, and their terms.
+    fn raft_metrics(&self) -> String {
+        let mut text = String::new();
+        for (group, id) in (0..GROUPS).zip(1..) {
+            let (leader, term) = self.traffic.leader(group, self.now());
+            let leads = u8::from(leader == self.index);
+            let _infallible = writeln!(text, "elastickv_raft_local_state{{group=\"{id}\",state=\"leader\"}} {leads}");
+            let _infallible = writeln!(text, "elastickv_raft_term{{group=\"{id}\"}} {term}");
+        }
         text
     }
 }

@@ -1,6 +1,93 @@
 //! What the commands of clients do. The names are those in the metrics of nodes.
 
-use super::name::Kind;
+use std::{fmt, str::FromStr};
+
+use serde::{Deserialize, Serialize};
+
+use super::{metrics::Requests, name::Kind};
+use crate::words::words;
+
+words! {
+    /// The interface that clients use.
+    #[derive(PartialOrd, Ord)]
+    pub(crate) enum Protocol {
+        /// Redis commands.
+        Redis = "redis",
+        /// DynamoDB operations.
+        DynamoDb = "dynamodb",
+    }
+}
+
+/// A Redis command or a DynamoDB operation. Their names differ, but nodes count what they don't know as `unknown` in both.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct Command {
+    pub(crate) protocol: Protocol,
+    /// Such as `SET` or `GetItem`.
+    #[serde(rename = "command")]
+    pub(crate) name: String,
+}
+
+impl Command {
+    /// Whether these requests used this command. Those that are counted by table are the same requests once more.
+    pub(crate) fn includes(&self, requests: &Requests) -> bool {
+        requests.protocol() == Some(self.protocol) && requests.command == self.name
+    }
+
+    /// Whether a follower and the leader both count it.
+    pub(crate) fn is_passed_on(&self) -> bool {
+        self.protocol == Protocol::Redis && is_passed_on(&self.name)
+    }
+
+    pub(crate) fn waits_for_data(&self) -> bool {
+        waits_for_data(&self.name)
+    }
+}
+
+/// Such as `redis:SET`.
+impl fmt::Display for Command {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.protocol, self.name)
+    }
+}
+
+impl FromStr for Command {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, ()> {
+        let (protocol, name) = text.split_once(':').ok_or(())?;
+        Ok(Self { protocol: Protocol::parse(protocol).ok_or(())?, name: name.to_owned() })
+    }
+}
+
+/// Redis commands that a follower answers itself. It passes all others on to the leader: also scripts, and `MULTI` to `EXEC`.
+const ANSWERED_BY_ANY_NODE: [&str; 14] = [
+    "CLIENT",
+    "COMMAND",
+    "DISCARD",
+    "HELLO",
+    "INFO",
+    "PING",
+    "PUBLISH",
+    "PUBSUB",
+    "QUIT",
+    "SCAN",
+    "SELECT",
+    "SUBSCRIBE",
+    "XREAD",
+    "unknown",
+];
+
+/// Whether a follower passes this Redis command on to the leader.
+pub(crate) fn is_passed_on(command: &str) -> bool {
+    !ANSWERED_BY_ANY_NODE.contains(&command)
+}
+
+/// Whether this command can block until there is something to read. Its time then says how long a worker had nothing to do, and
+/// nodes don't tell that apart from work. Nodes have the first two of these, and no metrics for the long polls of SQS.
+pub(crate) fn waits_for_data(command: &str) -> bool {
+    ["BZPOPMIN", "XREAD", "BZPOPMAX", "BZMPOP", "BLPOP", "BRPOP", "BRPOPLPUSH", "BLMOVE", "BLMPOP", "XREADGROUP"]
+        .contains(&command)
+}
 
 /// Commands that only read: those of Redis, then those of `DynamoDB`.
 const READS: &str = "EXISTS GET HEXISTS HGET HGETALL HLEN HMGET LINDEX LLEN LPOS LRANGE PFCOUNT SCAN SCARD SISMEMBER SMEMBERS \

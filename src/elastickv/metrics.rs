@@ -4,8 +4,9 @@
 use std::{collections::HashMap, fmt, str::FromStr};
 
 use super::{
-    commands::is_read,
+    commands::{Protocol, is_read},
     exposition::{self, Lines, Sample},
+    health::Health,
 };
 use crate::words::words;
 
@@ -26,6 +27,8 @@ pub(crate) struct Metrics {
     pub(crate) requests: HashMap<Requests, u64>,
     /// Where the members of the Raft groups can be reached.
     pub(crate) members: Vec<RaftPort>,
+    /// `None` if the node tells nothing of it, or if an older daemon has passed the metrics on.
+    pub(crate) health: Option<Health>,
 }
 
 /// Requests that a node counts together.
@@ -38,6 +41,15 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
+    /// `None` if these are the requests to a table, which are counted a second time there.
+    pub(crate) fn protocol(&self) -> Option<Protocol> {
+        match self.scope {
+            Scope::Redis(_) => Some(Protocol::Redis),
+            Scope::DynamoDb(_) => Some(Protocol::DynamoDb),
+            Scope::Table(_) => None,
+        }
+    }
+
     /// Whether these are successful reads. Clients that get an error try again, so failed ones are not more reads.
     pub(crate) fn are_reads(&self) -> bool {
         is_read(&self.command) && self.outcome == Outcome::Done
@@ -112,7 +124,8 @@ impl MetricsReader {
     pub(crate) fn memory(&self) -> u64 {
         /// An entry of the map and its two texts, measured with 512 tables.
         const COUNTER: usize = 200;
-        ((self.read.metrics.requests.len() + 2 * self.read.histograms.len()) * COUNTER) as u64
+        let health = self.read.metrics.health.as_ref().map_or(0, |health| health.counts.len() + health.groups.len());
+        ((self.read.metrics.requests.len() + health + 2 * self.read.histograms.len()) * COUNTER) as u64
     }
 
     pub(crate) fn finish(mut self) -> Metrics {
@@ -144,6 +157,9 @@ impl Read {
     /// Lines that are not used are skipped by their name: that is most of them.
     fn add(&mut self, line: &str) -> Option<()> {
         let name = exposition::name(line);
+        if let Some(read) = Health::reader(name) {
+            return read(self.metrics.health.get_or_insert_default(), &Sample::parse(line)?);
+        }
         let timed = match name.strip_suffix("_bucket") {
             Some(REDIS_DURATIONS) => Some(Scope::Redis(0)),
             Some(DYNAMODB_DURATIONS) => Some(Scope::DynamoDb(0)),

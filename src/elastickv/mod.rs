@@ -11,12 +11,14 @@ pub(crate) const RAFT_PORT: u16 = 50051;
 
 mod commands;
 mod exposition;
+mod health;
 mod load;
 mod metrics;
 mod name;
 mod stored;
 
-pub(crate) use commands::{is_batch, is_read, is_request, writes};
+pub(crate) use commands::{Command, Protocol, is_batch, is_passed_on, is_read, is_request, writes};
+pub(crate) use health::{Counter, Groups, Health, RaftGroup};
 pub(crate) use load::Load;
 pub(crate) use metrics::{Metrics, MetricsReader, Outcome, REDIS_DURATIONS, RaftPort, Requests, Scope};
 pub(crate) use name::{

@@ -26,9 +26,9 @@ use super::summary::{MAX_NAME, advice, change, cut, end, number, per_second, per
 use super::surge::Level;
 use super::{Finding, Grid, Kind, MIN_WINDOWS, Severity, Traffic, count, median, raft_group, seconds, size};
 use crate::{
-    elastickv::{Outcome, Scope, is_read, is_request},
+    elastickv::{Command, Outcome, Protocol, Scope, is_read, is_request},
     matrix::Series,
-    node_metrics::{Command, Commands, Latency, Partial, Protocol},
+    node_metrics::{Commands, Latency, Partial},
     text::{escape, listed},
 };
 

@@ -167,7 +167,7 @@ impl Store {
     ) -> Result<Answer, HistoryError> {
         let oldest = self.times()?.map(|(oldest, _)| oldest);
         // Keys and commands are recorded together with the writes.
-        let is_matrix = !matches!(wanted.counted, Counted::Keys | Counted::Commands);
+        let is_matrix = !matches!(wanted.counted, Counted::Keys | Counted::Commands | Counted::Health);
         let recorded = self.recorded(if is_matrix { wanted.counted } else { Counted::Writes })?;
         let wanted = &self.with_end(wanted.possible(), live, &recorded)?;
         let (parts, roster) = (self.parts_of(wanted)?, self.roster(recorded.clone())?);

@@ -105,9 +105,11 @@ impl Store {
         })
     }
 
-    /// The same for a daemon of 0.1.0.
+    /// The same for a daemon of 0.1.0, which can't read an inventory with a series that it does not know.
     pub(crate) fn inventory_for_earlier(&self) -> Result<Inventory, HistoryError> {
-        Ok(Inventory { notes: self.note_set()?.to_earlier(), ..self.inventory()? })
+        let mut all = self.inventory()?;
+        all.groups.retain(|(group, _)| group.counted != Counted::Health);
+        Ok(Inventory { notes: self.note_set()?.to_earlier(), ..all })
     }
 
     /// The counts of a group, for another daemon. `None` if there are none.

@@ -52,6 +52,8 @@ words! {
         Keys = "keys",
         /// Requests by command, result and time. See [`commands`](crate::commands).
         Commands = "commands",
+        /// What requests cost, and how the nodes are doing. See [`signals`](crate::signals).
+        Health = "health",
     }
 }
 
@@ -266,9 +268,12 @@ impl Store {
         Ok(self.db.prepare_cached(&oldest)?.query_row(shown, |row| row.get(0))?)
     }
 
-    /// The end of the oldest and of the newest column, Unix milliseconds. `None` if nothing is stored.
+    /// The end of the oldest and of the newest column, Unix milliseconds. `None` if nothing is stored. The health of nodes does
+    /// not count, because it is recorded even while none answers.
     pub(crate) fn times(&self) -> Result<Option<(i64, i64)>, HistoryError> {
-        let mut select = self.db.prepare_cached("SELECT min(first_ms), max(last_ms) FROM part WHERE last_ms > ?1")?;
+        let mut select = self
+            .db
+            .prepare_cached("SELECT min(first_ms), max(last_ms) FROM part WHERE last_ms > ?1 AND series != 'health'")?;
         let times =
             select.query_row([self.hidden_until_ms()], |row| Ok(row.get::<_, Option<i64>>(0)?.zip(row.get(1)?)))?;
         Ok(times)

@@ -59,6 +59,11 @@ impl Recorded {
         self.0.iter().filter_map(|node| Some((node.number, node.node_id.as_deref()?))).collect()
     }
 
+    /// The id that `node` had when it was recorded.
+    pub(crate) fn id(&self, node: &Node) -> Option<String> {
+        self.find(node)?.node_id.clone()
+    }
+
     /// The end of the last stored window of `node` by its own clock, Unix milliseconds. `None` if nothing is stored.
     pub(crate) fn until(&self, node: &Node) -> Option<i64> {
         self.find(node)?.until_ms

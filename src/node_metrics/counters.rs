@@ -5,22 +5,35 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{elastickv::Metrics, matrix::sum};
+use crate::{
+    elastickv::{Groups, Health, Metrics},
+    matrix::sum,
+};
 
 /// Most counters of a node. It reports at most 512 tables with ten operations and three outcomes, which are 15,360 counters, and
-/// about 200 commands with 16 times and three outcomes, which are 9,600.
+/// about 200 commands with 16 times and three outcomes, which are 9,600. All others are about 1,500.
 const MAX_COUNTERS: usize = 32_768;
 /// Most bytes of a node's id, and of a counter's name. The name of a table has at most 255.
 const MAX_NAME: usize = 320;
 /// Most requests of a node: a million per second for 30 years. Sums over many nodes can't overflow with this.
 const MAX_REQUESTS: u64 = 1_000_000_000_000_000;
 
-/// How many requests a node has had since its start. Nothing else of its metrics leaves the host.
+/// How many requests a node has had since its start, what they cost, and how its Raft groups are doing. Nothing else of its metrics leaves the host.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Counters {
     node_id: String,
     /// By names such as `redis:SET:done:2500`.
     requests: BTreeMap<String, u64>,
+    /// Earlier daemons neither send nor read it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    health: Option<HealthCounters>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct HealthCounters {
+    /// By names such as `time:redis:SET`.
+    counts: BTreeMap<String, u64>,
+    groups: Groups,
 }
 
 /// Why counters are neither passed on nor accepted.
@@ -36,9 +49,10 @@ pub(crate) enum InvalidCounters {
 
 impl Counters {
     fn check(&self) -> Result<(), InvalidCounters> {
-        if self.requests.len() > MAX_COUNTERS {
+        let names = || self.requests.keys().chain(self.health.iter().flat_map(|health| health.counts.keys()));
+        if names().count() + self.health.as_ref().map_or(0, |health| health.groups.len()) > MAX_COUNTERS {
             Err(InvalidCounters::TooMany)
-        } else if self.requests.keys().chain([&self.node_id]).any(|name| !(1..=MAX_NAME).contains(&name.len())) {
+        } else if names().chain([&self.node_id]).any(|name| !(1..=MAX_NAME).contains(&name.len())) {
             Err(InvalidCounters::Name)
         } else if sum(self.requests.values().copied()) > MAX_REQUESTS {
             Err(InvalidCounters::TooHigh)
@@ -53,7 +67,11 @@ impl TryFrom<Metrics> for Counters {
 
     fn try_from(metrics: Metrics) -> Result<Self, InvalidCounters> {
         let requests = metrics.requests.into_iter().map(|(requests, count)| (requests.to_string(), count)).collect();
-        let counters = Self { node_id: metrics.node.unwrap_or_default(), requests };
+        let health = metrics.health.map(|Health { counts, groups }| HealthCounters {
+            counts: counts.into_iter().map(|(counter, count)| (counter.to_string(), count)).collect(),
+            groups,
+        });
+        let counters = Self { node_id: metrics.node.unwrap_or_default(), requests, health };
         counters.check().map(|()| counters)
     }
 }
@@ -67,7 +85,11 @@ impl TryFrom<Counters> for Metrics {
         // In the history, this sign separates the name from the node's id.
         let requests = counters.requests.into_iter().filter(|(name, _)| !name.contains('@'));
         let requests = requests.filter_map(|(name, count)| Some((name.parse().ok()?, count))).collect();
-        Ok(Self { node: Some(counters.node_id), requests, members: Vec::new() })
+        let health = counters.health.map(|HealthCounters { counts, groups }| Health {
+            counts: counts.into_iter().filter_map(|(name, count)| Some((name.parse().ok()?, count))).collect(),
+            groups,
+        });
+        Ok(Self { node: Some(counters.node_id), requests, members: Vec::new(), health })
     }
 }
 
@@ -89,6 +111,17 @@ mod tests {
         newer["requests"]["table:GetItem:done:orders@n1"] = json!(3);
         let sent_again = Counters::try_from(received(newer).unwrap()).unwrap();
         assert_eq!(serde_json::to_value(sent_again).unwrap(), known);
+    }
+
+    #[test]
+    fn costs_and_raft_groups_are_passed_on() {
+        let recorded = include_str!("../../tests/fixtures/metrics/applications.txt").lines().take(120);
+        let text = recorded.map(|line| ["elastickv_", line].concat()).collect::<Vec<_>>().join("\n");
+        let read = || Metrics { node: Some("n2".to_owned()), ..Metrics::read(&text) };
+        assert!(read().health.is_some_and(|health| health.counts.len() > 5 && health.groups[&1].term.is_some()));
+        let mut sent = serde_json::to_value(Counters::try_from(read()).unwrap()).unwrap();
+        sent["health"]["counts"]["raft:newer"] = json!(3);
+        assert_eq!(received(sent), Ok(read()));
     }
 
     #[test]

@@ -1,104 +1,110 @@
-//! From counts that only grow to columns.
+//! From counts that only grow to what each node has counted in each column.
 
-use std::{
-    collections::{BTreeMap, HashMap},
-    sync::Arc,
-};
+use std::{collections::HashMap, hash::Hash};
 
-use crate::{
-    elastickv::{Metrics, Requests, Scope},
-    matrix::{Note, RowMeta, Table},
-};
+use crate::elastickv::{Counter, Metrics, Requests};
 
 /// After a longer pause, nobody knows when the requests were made. So they are not counted. In columns.
 pub(crate) const MAX_PAUSE: i64 = 60;
 
-/// Requests by the node that counted them. `None` stands for all requests of the node.
-type Counts = HashMap<(Arc<str>, Option<Requests>), u64>;
+/// What one node has counted in the whole time of one column.
+pub(crate) struct Share<'a> {
+    pub(crate) node: &'a str,
+    /// The end of the column, Unix milliseconds.
+    pub(crate) end: i64,
+    /// Only those that clients made.
+    pub(crate) requests: Vec<(&'a Requests, u64)>,
+    /// Also those that have not grown. `None` if the node does not tell them.
+    pub(crate) counts: Option<Vec<(&'a Counter, u64)>>,
+}
 
-/// What each node has counted since it was asked before.
+/// The counters of each node, by its id.
 #[derive(Debug, Default)]
-pub(crate) struct Growth {
-    /// When each node was asked, Unix milliseconds, and its counts then.
-    before: HashMap<Arc<str>, (i64, HashMap<Requests, u64>)>,
-    /// The requests in each column that is not stored yet, by its end.
-    columns: BTreeMap<i64, Counts>,
+pub(crate) struct Growth(HashMap<String, Run>);
+
+/// The answers of a node that follow each other without a restart or a long pause.
+#[derive(Debug)]
+struct Run {
+    /// When the first and the last one came, Unix milliseconds.
+    began_ms: i64,
+    at_ms: i64,
+    step_ms: i64,
+    requests: Counts<Requests>,
+    counts: Option<Counts<Counter>>,
+}
+
+#[derive(Debug)]
+struct Counts<K>(HashMap<K, Count>);
+
+#[derive(Debug, Default)]
+struct Count {
+    /// In the last two answers.
+    before: u64,
+    now: u64,
+    /// At the end of the last column that is over.
+    at_end: u64,
 }
 
 impl Growth {
-    /// Adds what a node answered at `at_ms`. The requests since its answer before are spread evenly over the time between them.
-    pub(crate) fn add(&mut self, metrics: Metrics, at_ms: i64, step_ms: i64) {
-        let Some(node) = metrics.node.map(Arc::<str>::from) else { return };
-        let before = self.before.insert(Arc::clone(&node), (at_ms, metrics.requests));
-        let (Some((from_ms, before)), Some((_, now))) = (before, self.before.get(&node)) else { return };
-        let pause = at_ms - from_ms;
-        if !(1..=MAX_PAUSE * step_ms).contains(&pause) {
-            return;
-        }
-        // A node that has restarted counts from 0 again.
-        let new = |(requests, &count): (&Requests, &u64)| {
-            let count = before.get(requests).map_or(count, |&old| count.checked_sub(old).unwrap_or(count));
-            (count > 0).then(|| (requests.clone(), count))
+    /// Adds what a node answered at `at_ms`, and gives each column that has ended since its answer before to `each`. The growth
+    /// is spread evenly over the time between the two answers.
+    ///
+    /// A column of which only a part is known would be too low, so the node has no share in it. That is the one in which this
+    /// daemon or the node has started, and the one in which the node has stopped.
+    pub(crate) fn add(&mut self, metrics: Metrics, at_ms: i64, step_ms: i64, mut each: impl FnMut(&Share<'_>)) {
+        let Metrics { node: Some(node), requests, health, .. } = metrics else { return };
+        let counts = health.map(|health| health.counts);
+        let goes_on = |run: &Run| {
+            let have_grown = match (&run.counts, &counts) {
+                (Some(known), Some(new)) => known.have_grown_to(new),
+                (known, new) => known.is_none() && new.is_none(),
+            };
+            let is_recent = run.step_ms == step_ms && (0..=MAX_PAUSE * step_ms).contains(&(at_ms - run.at_ms));
+            is_recent && have_grown && run.requests.have_grown_to(&requests)
         };
-        let new: Vec<_> = now.iter().filter_map(new).collect();
-        let mut start = from_ms;
-        while start < at_ms {
-            let end = (start.div_euclid(step_ms) + 1) * step_ms;
-            let column = self.columns.entry(end).or_default();
-            // With no requests, too, so that the column says that the node has answered.
-            let mut all = 1;
-            for (requests, count) in &new {
-                // Subtracting rounded sums loses no request.
-                let [until, counted] = [end.min(at_ms), start].map(|time| part(*count, time - from_ms, pause));
-                if until > counted {
-                    // Only the leader counts requests to tables.
-                    let by = if matches!(requests.scope, Scope::Table(_)) { Arc::default() } else { Arc::clone(&node) };
-                    *column.entry((by, Some(requests.clone()))).or_default() += until - counted;
-                    all += until - counted;
-                }
-            }
-            *column.entry((Arc::clone(&node), None)).or_default() += all;
-            start = end;
-        }
-    }
-
-    /// The columns that are over. A node that answers late adds to them once more, as the history allows.
-    pub(crate) fn finished(&self, now_ms: i64) -> Table {
-        let columns = self.columns.range(..=now_ms).count();
-        let mut rows: BTreeMap<String, (Arc<str>, Vec<u64>)> = BTreeMap::new();
-        for (column, counts) in self.columns.values().take(columns).enumerate() {
-            for ((node, requests), count) in counts {
-                let requests = requests.as_ref().map_or_else(String::new, ToString::to_string);
-                let row = rows.entry(format!("{requests}@{node}"));
-                row.or_insert_with(|| (Arc::clone(node), vec![0; columns])).1[column] = *count;
+        let mut run = self.0.remove(&node).filter(goes_on).unwrap_or_else(|| {
+            let (requests, counts) = (Counts(HashMap::new()), counts.as_ref().map(|_| Counts(HashMap::new())));
+            Run { began_ms: at_ms, at_ms, step_ms, requests, counts }
+        });
+        let (from_ms, is_first) = (run.at_ms, run.began_ms == at_ms);
+        run.at_ms = at_ms;
+        run.requests.set(requests, is_first);
+        run.counts.iter_mut().zip(counts).for_each(|(known, new)| known.set(new, is_first));
+        for end in (from_ms.div_euclid(step_ms) + 1..=at_ms.div_euclid(step_ms)).map(|nth| nth * step_ms) {
+            let part = (end - from_ms, at_ms - from_ms);
+            let requests = run.requests.take(part).filter(|(_, count)| *count > 0).collect();
+            let counts = run.counts.as_mut().map(|counts| counts.take(part).collect());
+            if end - step_ms >= run.began_ms {
+                each(&Share { node: &node, end, requests, counts });
             }
         }
-        let meta = |(bucket_id, (node, _)): (&String, &(Arc<str>, _))| {
-            let (bucket_id, label) = (bucket_id.clone(), Some(node.to_string()));
-            Arc::new(RowMeta { bucket_id, label, ..RowMeta::default() })
-        };
-        Table {
-            ends: self.columns.keys().take(columns).copied().collect(),
-            nodes: vec![Vec::new(); columns],
-            rows: rows.iter().map(meta).collect(),
-            marks: vec![0; rows.len() * columns],
-            values: rows.into_values().flat_map(|(_, counts)| counts).collect(),
-            notes: vec![Note::default()],
+        self.0.retain(|_, run| at_ms - run.at_ms <= MAX_PAUSE * step_ms);
+        self.0.insert(node, run);
+    }
+}
+
+impl<K: Eq + Hash> Counts<K> {
+    /// If a single counter is lower or gone, the node has restarted, also if others have passed their old values since.
+    fn have_grown_to(&self, new: &HashMap<K, u64>) -> bool {
+        self.0.iter().all(|(key, count)| new.get(key).copied().unwrap_or_default() >= count.now)
+    }
+
+    fn set(&mut self, new: HashMap<K, u64>, is_first: bool) {
+        for (key, now) in new {
+            let count = self.0.entry(key).or_default();
+            let (before, at_end) = if is_first { (now, now) } else { (count.now, count.at_end) };
+            *count = Count { before, now, at_end };
         }
     }
 
-    /// The ids of the nodes that have answered for each column of `table`.
-    pub(crate) fn answered(table: &Table) -> Vec<Vec<&str>> {
-        let all = || table.rows.iter().enumerate().filter(|(_, meta)| meta.bucket_id.starts_with('@'));
-        let nodes = |column: usize| {
-            all().filter(move |(row, _)| table.counts(*row)[column] > 0).filter_map(|(_, meta)| meta.label.as_deref())
-        };
-        (0..table.ends.len()).map(|column| nodes(column).collect()).collect()
-    }
-
-    /// Forgets columns that are stored.
-    pub(crate) fn forget(&mut self, stored: &[i64]) {
-        self.columns.retain(|end, _| !stored.contains(end));
+    /// The growth in a column that ends after `time` of the `pause` between the last two answers.
+    fn take(&mut self, (time, pause): (i64, i64)) -> impl Iterator<Item = (&K, u64)> {
+        self.0.iter_mut().map(move |(key, count)| {
+            // Subtracting rounded sums loses no request.
+            let at_start = count.at_end;
+            count.at_end = count.before + part(count.now - count.before, time, pause);
+            (key, count.at_end - at_start)
+        })
     }
 }
 
@@ -112,47 +118,43 @@ fn part(count: u64, time: i64, of: i64) -> u64 {
 mod tests {
     use super::*;
 
-    fn metrics(count: u64) -> Metrics {
-        let requests = HashMap::from([("redis:SET:done:5000".parse().unwrap(), count)]);
-        Metrics { node: Some("n1".into()), requests, members: Vec::new() }
-    }
-
-    fn columns(growth: &mut Growth, now_ms: i64) -> Vec<(i64, u64)> {
-        let table = growth.finished(now_ms);
-        growth.forget(&table.ends);
-        let sets = table.rows.iter().position(|row| row.bucket_id == "redis:SET:done:5000@n1");
-        let counts = sets.map_or_else(|| vec![0; table.ends.len()], |row| table.counts(row).to_vec());
-        table.ends.iter().copied().zip(counts).collect()
+    /// The requests in each column if a node answers at these times with so many `SET`s and `GET`s.
+    fn columns(answers: &[(i64, [u64; 2])]) -> Vec<(i64, u64)> {
+        let (mut growth, mut columns) = (Growth::default(), Vec::new());
+        for &(at_ms, counts) in answers {
+            let names = ["redis:SET:done:5000", "redis:GET:done:1000"].map(|name| name.parse().unwrap());
+            let requests = names.into_iter().zip(counts).filter(|(_, count)| *count > 0).collect();
+            let metrics = Metrics { node: Some("n1".into()), requests, ..Metrics::default() };
+            growth.add(metrics, at_ms, 1000, |share| {
+                columns.push((share.end, share.requests.iter().map(|(_, count)| count).sum()));
+            });
+        }
+        columns
     }
 
     #[test]
     fn requests_are_spread_over_the_time_between_two_answers() {
-        let mut growth = Growth::default();
-        growth.add(metrics(1000), 500, 1000);
-        growth.add(metrics(1030), 3500, 1000);
-        assert_eq!(columns(&mut growth, 3500), [(1000, 5), (2000, 10), (3000, 10)]);
-        growth.add(metrics(1031), 4000, 1000);
-        assert_eq!(columns(&mut growth, 4000), [(4000, 6)]);
-        assert_eq!(columns(&mut growth, 9000), []);
-        // Nobody has asked for anything, but the node has answered.
-        growth.add(metrics(1031), 5000, 1000);
-        assert_eq!(columns(&mut growth, 9000), [(5000, 0)]);
+        let answers = [(0, [1000, 0]), (2500, [1025, 0]), (3000, [1026, 2]), (4000, [1026, 2])];
+        assert_eq!(columns(&answers), [(1000, 10), (2000, 10), (3000, 8), (4000, 0)]);
     }
 
     #[test]
-    fn a_node_that_restarts_counts_from_zero() {
-        let mut growth = Growth::default();
-        growth.add(metrics(1000), 0, 1000);
-        growth.add(metrics(7), 1000, 1000);
-        assert_eq!(columns(&mut growth, 1000), [(1000, 7)]);
+    fn a_column_that_is_known_in_part_is_left_out() {
+        assert_eq!(columns(&[(900, [1000, 0]), (1900, [1010, 0]), (2900, [1020, 0])]), [(2000, 10)]);
+    }
+
+    #[test]
+    fn nothing_is_known_of_the_time_in_which_a_node_has_restarted() {
+        // One counter has passed its old value, and the other one is lower, or gone.
+        for gets in [3, 0] {
+            let answers = [(0, [5, 90]), (1000, [15, 90]), (3500, [20, gets]), (5000, [35, gets])];
+            assert_eq!(columns(&answers), [(1000, 10), (5000, 10)]);
+        }
     }
 
     #[test]
     fn after_a_long_pause_nobody_knows_when_requests_were_made() {
-        let mut growth = Growth::default();
-        growth.add(metrics(0), 0, 1000);
-        growth.add(metrics(1_000_000), 3_600_000, 1000);
-        growth.add(metrics(1_000_001), 3_601_000, 1000);
-        assert_eq!(columns(&mut growth, 3_601_000), [(3_601_000, 1)]);
+        let answers = [(0, [0, 0]), (3_600_000, [1_000_000, 0]), (3_601_000, [1_000_001, 0])];
+        assert_eq!(columns(&answers), [(3_601_000, 1)]);
     }
 }

@@ -11,10 +11,9 @@ use std::sync::Arc;
 #[cfg(test)]
 use crate::matrix::RowMeta;
 use crate::{
-    elastickv::{Outcome, Requests, Scope},
+    elastickv::{Command, Outcome, Requests, Scope, is_passed_on},
     matrix::{Table, to_f64},
     text::listed,
-    words::words,
 };
 
 /// Fewer requests say nothing about their usual time.
@@ -25,32 +24,6 @@ const LIMITS: [u32; 15] = [
     1000, 2500, 5000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_000_000, 5_000_000, 10_000_000,
     30_000_000, 60_000_000,
 ];
-
-words! {
-    /// The interface that clients use.
-    #[derive(PartialOrd, Ord)]
-    pub(crate) enum Protocol {
-        /// Redis commands.
-        Redis = "redis",
-        /// DynamoDB operations.
-        DynamoDb = "dynamodb",
-    }
-}
-
-/// A Redis command or a DynamoDB operation. Their names differ, but nodes count what they don't know as `unknown` in both.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Command {
-    pub(crate) protocol: Protocol,
-    /// Such as `SET` or `GetItem`.
-    pub(crate) name: String,
-}
-
-impl Command {
-    /// Whether these requests used this command. Those that are counted by table are the same requests once more.
-    pub(crate) fn includes(&self, requests: &Requests) -> bool {
-        requests.protocol() == Some(self.protocol) && requests.command == self.name
-    }
-}
 
 /// How long requests took, milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -194,13 +167,13 @@ impl Commands {
 
     /// How many of the wanted requests clients made in each column.
     ///
-    /// A node passes Redis commands on to the leader, and both count them. So the leader has counted all. DynamoDB requests are
-    /// only counted by the leader.
+    /// A node passes most Redis commands on to the leader, and both count them. So the leader has counted all. Other requests are
+    /// counted by one node.
     pub(crate) fn counts(&self, is_wanted: impl Fn(&Requests) -> bool) -> Vec<u64> {
         let mut redis: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
         let mut all = vec![0; self.ends().len()];
         for row in self.rows.iter().filter(|row| is_wanted(&row.requests)) {
-            let is_redis = matches!(row.requests.scope, Scope::Redis(_));
+            let is_redis = matches!(row.requests.scope, Scope::Redis(_)) && is_passed_on(&row.requests.command);
             let sums = if is_redis { redis.entry(&row.node).or_insert_with(|| vec![0; all.len()]) } else { &mut all };
             sums.iter_mut().zip(self.counts_of(row.place)).for_each(|(sum, count)| *sum += count);
         }
@@ -215,10 +188,11 @@ impl Commands {
         self.times_on(command, |other| node.is_none_or(|node| node == other))
     }
 
-    /// The times of this command on the wanted nodes.
+    /// The times of this command on the wanted nodes. One that waits for data has none.
     pub(crate) fn times_on(&self, command: &Command, is_wanted: impl Fn(&str) -> bool) -> Times<'_> {
+        let has_times = !command.waits_for_data();
         let mut nodes: BTreeMap<&str, Vec<(usize, &[u64])>> = BTreeMap::new();
-        for row in self.rows.iter().filter(|row| is_wanted(&row.node)) {
+        for row in self.rows.iter().filter(|_| has_times).filter(|row| is_wanted(&row.node)) {
             if let Scope::Redis(limit) | Scope::DynamoDb(limit) = row.requests.scope
                 && row.requests.outcome == Outcome::Done
                 && command.includes(&row.requests)
@@ -227,7 +201,7 @@ impl Commands {
                 nodes.entry(&row.node).or_default().push((limit, self.counts_of(row.place)));
             }
         }
-        Times { nodes: nodes.into_values().collect(), passes_on: command.protocol == Protocol::Redis }
+        Times { nodes: nodes.into_values().collect(), passes_on: command.is_passed_on() }
     }
 }
 
@@ -288,17 +262,6 @@ fn place(counts: &Counts) -> f64 {
     places.sum::<f64>() / counts.iter().sum::<f64>()
 }
 
-impl Requests {
-    /// `None` if these are the requests to a table, which are counted a second time there.
-    fn protocol(&self) -> Option<Protocol> {
-        match self.scope {
-            Scope::Redis(_) => Some(Protocol::Redis),
-            Scope::DynamoDb(_) => Some(Protocol::DynamoDb),
-            Scope::Table(_) => None,
-        }
-    }
-}
-
 /// The time that this part of the requests took at most, milliseconds. Between two limits, the times are taken as evenly
 /// distributed.
 fn quantile(counts: &Counts, part: f64) -> Option<f64> {
@@ -348,6 +311,7 @@ impl Commands {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::elastickv::Protocol;
 
     fn command(name: &str, protocol: Protocol) -> Command {
         Command { protocol, name: name.to_owned() }
@@ -359,11 +323,14 @@ mod tests {
         let commands = Commands::of(&[
             ("n1", "redis:SET:done:5000", vec![100]),
             ("n2", "redis:SET:done:5000", vec![40]),
+            ("n1", "redis:PUBLISH:done:5000", vec![20]),
+            ("n2", "redis:PUBLISH:done:5000", vec![5]),
             ("n1", "dynamodb:PutItem:done:5000", vec![7]),
             ("n2", "dynamodb:PutItem:done:5000", vec![3]),
         ]);
         let count = |command: Command| commands.counts(|requests| command.includes(requests));
         assert_eq!(count(command("SET", Protocol::Redis)), [100]);
+        assert_eq!(count(command("PUBLISH", Protocol::Redis)), [25]);
         assert_eq!(count(command("PutItem", Protocol::DynamoDb)), [10]);
     }
 
@@ -383,6 +350,12 @@ mod tests {
             Commands::of(&[("n1", "redis:SET:done:1000", vec![100]), ("n2", "redis:SET:done:50000", vec![100])]);
         let latency = commands.times(&command("SET", Protocol::Redis), None).latency(0..1).unwrap();
         assert_eq!((latency.median_ms, latency.p99_ms.round()), (37.5, 50.0));
+    }
+
+    #[test]
+    fn waiting_for_a_job_is_no_latency() {
+        let commands = Commands::of(&[("n1", "redis:BZPOPMIN:done:5000000", vec![100])]);
+        assert_eq!(commands.times(&command("BZPOPMIN", Protocol::Redis), None).latency(0..1), None);
     }
 
     #[test]

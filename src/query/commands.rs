@@ -4,13 +4,17 @@ use std::{collections::BTreeSet, slice, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use super::matrix::{NotReserved, read};
+use super::{
+    matrix::{NotReserved, read},
+    signals::RecordedMetrics,
+};
 use crate::{
-    elastickv::Outcome,
-    history::{Counted, History, Roster},
-    matrix::{MatrixQuery, to_f64},
-    node_metrics::{Command, Commands, Protocol},
+    elastickv::{Command, Protocol},
+    history::{Answer, Counted, History, Roster},
+    matrix::MatrixQuery,
+    node_metrics::Commands,
     nodes::{Context, Memory, Snapshot},
+    signals::{Measure, Selection, Signals, Subject, SubjectKind},
 };
 
 /// The path of the commands.
@@ -23,21 +27,31 @@ const NEWEST: usize = 3;
 pub(crate) async fn recorded_commands(
     context: &Context,
     history: &Arc<History>,
-    (from_unix_ms, to_unix_ms): (Option<i64>, Option<i64>),
+    times: (Option<i64>, Option<i64>),
     now_ms: i64,
 ) -> Result<Option<(Commands, Memory)>, NotReserved> {
-    const DAY_MS: i64 = 24 * 3_600_000;
-    let from_unix_ms = from_unix_ms.or_else(|| Some(to_unix_ms.unwrap_or(now_ms).min(now_ms).saturating_sub(DAY_MS)));
     // With a hundred nodes, there are more than ten thousand rows. If there is little memory, the rare ones are left out.
-    let times = (from_unix_ms, to_unix_ms);
+    let times = last_day(times, now_ms);
     let (answer, mut memory) = read(context, history, Counted::Commands, times, (usize::MAX, 3)).await?;
     memory.shrink((answer.table.values.len() * (size_of::<u64>() + size_of::<u32>())) as u64);
     let step_ms = answer.step_ms.filter(|_| !answer.table.rows.is_empty());
-    Ok(step_ms.map(|step_ms| {
-        let mut commands = Commands::new(answer.table, step_ms);
-        add_members(&mut commands, &answer.roster, &context.snapshot);
-        (commands, memory)
-    }))
+    Ok(step_ms.map(|step_ms| (commands_of(answer, step_ms, &context.snapshot), memory)))
+}
+
+/// Without a start, a time begins a day before its end.
+pub(super) fn last_day(
+    (from_unix_ms, to_unix_ms): (Option<i64>, Option<i64>),
+    now_ms: i64,
+) -> (Option<i64>, Option<i64>) {
+    const DAY_MS: i64 = 24 * 3_600_000;
+    let from_unix_ms = from_unix_ms.or_else(|| Some(to_unix_ms.unwrap_or(now_ms).min(now_ms).saturating_sub(DAY_MS)));
+    (from_unix_ms, to_unix_ms)
+}
+
+pub(super) fn commands_of(answer: Answer, step_ms: i64, snapshot: &Snapshot) -> Commands {
+    let mut commands = Commands::new(answer.table, step_ms);
+    add_members(&mut commands, &answer.roster, snapshot);
+    commands
 }
 
 /// An old incident is judged by the nodes that were members then. Where that is not recorded, it is those of today.
@@ -66,6 +80,16 @@ pub(crate) struct CommandsAnswer {
     missing_nodes: Vec<String>,
     /// The one with the most requests first.
     commands: Vec<CommandRates>,
+    /// The Redis commands that nodes don't have. They are also among the failed requests of the command `unknown`.
+    #[serde(default)]
+    unsupported: Vec<Unsupported>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Unsupported {
+    command: String,
+    /// Requests per second. `None`: not known.
+    rate: Vec<Option<f64>>,
 }
 
 /// One command over time.
@@ -77,10 +101,14 @@ struct CommandRates {
     rate: Vec<f64>,
     /// Requests per second that failed.
     failed: Vec<f64>,
-    /// How long half of the successful requests took at most, milliseconds. `None` if there were too few.
+    /// How long half of the successful requests took at most, milliseconds. `None` if there were too few, or if the command
+    /// waits for data.
     median_ms: Vec<Option<f64>>,
     /// The same for 99 of 100 requests.
     p99_ms: Vec<Option<f64>>,
+    /// Milliseconds per second that the requests took together. `None` if it is not known, or if the command waits for data.
+    #[serde(default)]
+    time_spent: Vec<Option<f64>>,
 }
 
 /// The recorded commands in the time of `query`. `None` if there are none.
@@ -89,26 +117,53 @@ pub(crate) async fn commands_answer(
     history: &Arc<History>,
     query: &MatrixQuery,
 ) -> Result<Option<CommandsAnswer>, NotReserved> {
-    let (times, now_ms) = ((query.from_unix_ms, query.to_unix_ms), context.snapshot.clock().now_ms());
-    let Some((commands, memory)) = recorded_commands(context, history, times, now_ms).await? else { return Ok(None) };
-    let answer = context.compute(move || {
-        let _memory = memory;
-        let mut all: Vec<_> = commands.all().into_iter().map(|command| rates(&commands, &command)).collect();
-        all.sort_by(|a, b| b.rate.iter().sum::<f64>().total_cmp(&a.rate.iter().sum()));
-        let columns = commands.ends().len();
-        let partial = commands.partial(slice::from_ref(&(columns.saturating_sub(NEWEST)..columns)));
-        CommandsAnswer {
-            missing_nodes: partial.map(|partial| partial.missing).unwrap_or_default(),
-            nodes: commands.nodes().map(str::to_owned).collect(),
-            commands: all,
-            step_ms: commands.step_ms,
-            column_unix_ms: commands.ends().to_vec(),
-        }
-    });
-    Ok(Some(answer.await))
+    let times = last_day((query.from_unix_ms, query.to_unix_ms), context.snapshot.clock().now_ms());
+    let metrics = RecordedMetrics::read(context, history, times).await?;
+    let wanted = Selection { kinds: vec![SubjectKind::Command], ..Selection::of(times) };
+    let is_recorded = !metrics.commands.ends().is_empty();
+    let answer =
+        context.compute(move || is_recorded.then(|| CommandsAnswer::new(&metrics.commands, &metrics.signals(&wanted))));
+    Ok(answer.await)
 }
 
 impl CommandsAnswer {
+    fn new(commands: &Commands, signals: &Signals) -> Self {
+        let values = |command: &Command, measure| -> Vec<_> {
+            let signal = signals.find(&Subject::Command(command.clone()), measure);
+            commands.ends().iter().map(|end| Some(rounded(signal?.at(*end)?.value))).collect()
+        };
+        // These lists have only numbers. `missing_nodes` tells whose requests are not in them.
+        let rate =
+            |command: &Command, measure| values(command, measure).into_iter().map(Option::unwrap_or_default).collect();
+        let rates = commands.all().into_iter().map(|command| CommandRates {
+            rate: rate(&command, Measure::Requests),
+            failed: rate(&command, Measure::Failed),
+            median_ms: values(&command, Measure::Median),
+            p99_ms: values(&command, Measure::P99),
+            time_spent: values(&command, Measure::TimeSpent),
+            protocol: command.protocol,
+            command: command.name,
+        });
+        let mut all: Vec<_> = rates.collect();
+        all.sort_by(|a, b| b.rate.iter().sum::<f64>().total_cmp(&a.rate.iter().sum()));
+        let unsupported = signals.signals.iter().filter_map(|signal| match (&signal.subject, signal.measure) {
+            (Subject::Command(command), Measure::Unsupported) => {
+                Some(Unsupported { command: command.name.clone(), rate: values(command, Measure::Unsupported) })
+            }
+            _ => None,
+        });
+        let columns = commands.ends().len();
+        let partial = commands.partial(slice::from_ref(&(columns.saturating_sub(NEWEST)..columns)));
+        Self {
+            missing_nodes: partial.map(|partial| partial.missing).unwrap_or_default(),
+            nodes: commands.nodes().map(str::to_owned).collect(),
+            commands: all,
+            unsupported: unsupported.collect(),
+            step_ms: commands.step_ms,
+            column_unix_ms: commands.ends().to_vec(),
+        }
+    }
+
     /// The nodes that the newest columns are about. `None` if these are all.
     pub(crate) fn only_of(&self) -> Option<Vec<String>> {
         let measured = self.nodes.iter().filter(|node| !self.missing_nodes.contains(node));
@@ -126,25 +181,6 @@ impl CommandsAnswer {
             used.filter_map(|command| Some((command.command.as_str(), (*command.median_ms.last()?)?))).collect();
         times.sort_by(|a, b| b.1.total_cmp(&a.1));
         times
-    }
-}
-
-fn rates(commands: &Commands, command: &Command) -> CommandRates {
-    let step_ms = to_f64(commands.step_ms.unsigned_abs());
-    let per_second = |counts: Vec<u64>| -> Vec<f64> {
-        counts.into_iter().map(|count| rounded(to_f64(count) * 1000.0 / step_ms)).collect()
-    };
-    let times = commands.times(command, None);
-    let took: Vec<_> = (0..commands.ends().len()).map(|column| times.latency(column..column + 1)).collect();
-    CommandRates {
-        protocol: command.protocol,
-        command: command.name.clone(),
-        rate: per_second(commands.counts(|requests| command.includes(requests))),
-        failed: per_second(
-            commands.counts(|requests| command.includes(requests) && requests.outcome == Outcome::Failed),
-        ),
-        median_ms: took.iter().map(|took| took.map(|took| rounded(took.median_ms))).collect(),
-        p99_ms: took.iter().map(|took| took.map(|took| rounded(took.p99_ms))).collect(),
     }
 }
 

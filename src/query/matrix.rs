@@ -175,9 +175,19 @@ pub(crate) async fn read(
     history: &Arc<History>,
     counted: Counted,
     (from_unix_ms, to_unix_ms): (Option<i64>, Option<i64>),
-    (limit, sixteenths): (usize, u64),
+    limits: (usize, u64),
 ) -> Result<(history::Answer, Memory), NotReserved> {
     let wanted = Wanted { from_unix_ms, to_unix_ms, ..Wanted::all(counted, context.snapshot.clock().now_ms()) };
+    read_wanted(context, history, wanted, limits).await
+}
+
+/// The same, also for columns of a least width.
+pub(super) async fn read_wanted(
+    context: &Context,
+    history: &Arc<History>,
+    wanted: Wanted,
+    (limit, sixteenths): (usize, u64),
+) -> Result<(history::Answer, Memory), NotReserved> {
     let (mut memory, rows) = reserve(context, history, wanted, (0, 0), limit, sixteenths).await?;
     let _core = context.snapshot.limits.core().await;
     let answer = history.run(move |store| store.answer(&wanted, Rows::Hottest(rows), &mut ())).await?;

@@ -7,6 +7,7 @@ mod findings;
 mod hot_keys;
 mod matrix;
 mod returning;
+mod signals;
 
 pub use cell::{CELL_PATH, CellQuery};
 pub(crate) use cell::{NoCell, cluster_cell};
@@ -19,3 +20,4 @@ pub(crate) use hot_keys::{recorded_hot_keys, recorded_keys};
 #[cfg(test)]
 pub(crate) use matrix::encode;
 pub(crate) use matrix::{Asked, NoRecorded, NotReserved, about_history, read, recorded_matrix, reserve};
+pub(crate) use signals::{SIGNALS_PATH, recorded_signals};

@@ -15,7 +15,6 @@ use jiff::Timestamp;
 use super::recording::Recording;
 use crate::{
     history::Fingerprint,
-    node_metrics::Growth,
     query::FindingsAnswer,
     replication::{Copying, Obstacle, Other, Recorders},
 };
@@ -51,7 +50,7 @@ pub(super) struct State {
     seen: Option<(i64, Instant)>,
     survey: Survey,
     /// The requests that nodes have counted since they were asked before.
-    pub(super) growth: Growth,
+    pub(super) growth: super::commands::Counting,
     /// What is unusual now, for the metrics.
     pub(super) findings: Option<Arc<FindingsAnswer>>,
     /// There is a new window, and we have not looked for findings since.

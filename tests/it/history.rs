@@ -10,6 +10,7 @@ mod faults;
 mod files;
 mod node;
 mod retention;
+mod signals;
 mod sources;
 mod twins;
 

@@ -60,6 +60,7 @@ fn every_documented_path_that_changes_nothing_supports_get_and_head_only() {
         // Nothing is recorded.
         let is_absent = path.contains("{asset}")
             || path.ends_with("/commands")
+            || path.ends_with("/signals")
             || path.ends_with("/counters")
             || path.ends_with("/compare")
             || path.ends_with("/report")

@@ -9,6 +9,7 @@ use crate::{
     matrix::Series,
     nodes::{FoundIn, Position, Reason, Role, WarningCode},
     questions::Shape,
+    signals::{Measure, SubjectKind},
 };
 
 fn parsed() -> Value {
@@ -48,6 +49,8 @@ fn the_document_has_every_word_of_each_enum_and_no_other() {
         ("FoundIn", FoundIn::ALL.map(FoundIn::as_str).to_vec()),
         ("BreakerState", Position::ALL.map(Position::as_str).to_vec()),
         ("Shape", Shape::ALL.map(Shape::as_str).to_vec()),
+        ("Measure", Measure::ALL.map(Measure::as_str).to_vec()),
+        ("SubjectKind", SubjectKind::ALL.map(SubjectKind::as_str).to_vec()),
         ("Series", Series::ALL.map(Series::as_str).to_vec()),
     ];
     for (name, words) in enums {

@@ -13,23 +13,23 @@ use crate::{running::DaemonProcess, support::eventually};
 
 const DAY_MS: i64 = 24 * 3_600_000;
 
-fn export(daemon: &DaemonProcess, folder: &Path, more: &[&str]) -> (Option<i32>, String) {
+pub(super) fn export(daemon: &DaemonProcess, folder: &Path, more: &[&str]) -> (Option<i32>, String) {
     let arguments = [&["export", "--format", "parquet", folder.to_str().unwrap()], more].concat();
     let Output { status, stdout, stderr } = daemon.command(&arguments);
     (status.code(), String::from_utf8([stdout, stderr].concat()).unwrap())
 }
 
-fn read(file: &Path) -> Vec<Row> {
+pub(super) fn read(file: &Path) -> Vec<Row> {
     let reader = SerializedFileReader::new(fs::File::open(file).unwrap()).unwrap();
     reader.get_row_iter(None).unwrap().map(Result::unwrap).collect()
 }
 
-fn field<'a>(row: &'a Row, name: &str) -> &'a Field {
+pub(super) fn field<'a>(row: &'a Row, name: &str) -> &'a Field {
     row.get_column_iter().find(|(column, _)| *column == name).unwrap().1
 }
 
 /// All files of a series, by name.
-fn files(folder: &Path, series: &str) -> Vec<String> {
+pub(super) fn files(folder: &Path, series: &str) -> Vec<String> {
     let entries = fs::read_dir(folder.join(series)).unwrap().flatten();
     let mut names: Vec<_> = entries.map(|entry| entry.file_name().into_string().unwrap()).collect();
     names.sort();
