@@ -153,6 +153,10 @@ chaos: ## test with failing nodes for CHAOS_SECONDS=120; CHAOS_SEED=… repeats 
 findings-score: ## measure how often findings are right, with the simulated incidents of SEED=1
 	$(CARGO) test --locked --no-default-features --test it findings::print_score -- --ignored --nocapture
 
+.PHONY: replay
+replay: ## play the recordings of real nodes, and print what clients counted and what the daemon says
+	$(CARGO) test --locked --lib replay::tests::all_of -- --ignored --nocapture --test-threads 1
+
 .PHONY: fmt
 fmt: ## format the code
 	$(CARGO) fmt

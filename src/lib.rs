@@ -62,6 +62,8 @@ mod query;
 pub mod questions;
 pub mod raft;
 mod recorder;
+#[cfg(test)]
+mod replay;
 mod replication;
 mod report;
 pub mod session;

@@ -300,6 +300,12 @@ impl Service {
         join(join(search, record), refresh).await;
     }
 
+    /// One round of the recorder, for a replay.
+    #[cfg(test)]
+    pub(crate) async fn record_once(&self) {
+        self.recorder.record(&self.active().own()).await;
+    }
+
     async fn find_recorders(&self) -> (u64, Instant) {
         let active = self.active();
         (active.snapshot.generation, self.recorder.find_others(&active.own()).await)
