@@ -10,7 +10,7 @@ const SOURCE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe
 /** To describe each element that passes takes long. The themes have the same elements, and differ only in their colours. */
 const OPTIONS: Record<"light" | "dark", RunOptions> = {
   light: { resultTypes: ["violations"] },
-  dark: { resultTypes: ["violations"], runOnly: ["cat.color"] },
+  dark: { resultTypes: ["violations"], runOnly: ["color-contrast", "link-in-text-block"] },
 };
 
 /** Expects no serious or critical problems, in the light and the dark theme. */
