@@ -130,7 +130,7 @@ packages: $(PAGE_PACKAGES) $(BROWSER_PACKAGES)
 .PHONY: bench
 bench: ## measure decoding, merging, encoding, whole requests and the history
 	$(CARGO) bench --locked --no-default-features --bench codec --bench merge --bench request
-	$(CARGO) test --locked --no-default-features --release --lib -- history::speed compare:: --ignored --nocapture
+	$(CARGO) test --locked --no-default-features --release --lib -- history::speed compare:: patterns:: --ignored --nocapture
 	$(CARGO) test --locked --no-default-features --test it recorders::a_hundred_hosts -- --ignored --nocapture
 
 .PHONY: bench-page

@@ -4,14 +4,16 @@
 //! It has the daemon's own answers, one matrix for each series, so other programs can read it, too:
 //!
 //! ```json
-//! {"incident": 1, "cluster": {"node_id": "n1"}, "findings": {"findings": []}, "commands": null, "notes": null, "signals": null, "keys": null, "matrices": [{"series": "reads"}]}
+//! {"incident": 1, "cluster": {"node_id": "n1"}, "findings": {"findings": []}, "commands": null, "notes": null, "signals": null, "keys": null, "patterns": null, "matrices": [{"series": "reads"}]}
 //! ```
 
 use std::{
-    collections::HashSet,
+    collections::{HashMap, HashSet},
     fmt,
     fs::File,
     io::{BufReader, Read},
+    ops::Range,
+    sync::Arc,
 };
 
 use bytesize::ByteSize;
@@ -26,7 +28,10 @@ use serde::{
 use serde_json::{Value, value::RawValue};
 
 use crate::{
-    matrix::{Cells, Extras, Frame, MatrixQuery, Note, RowMeta, Series, TableBuilder, keep_hottest, to_notes},
+    matrix::{
+        By, Cells, Extras, Frame, MatrixQuery, Note, RowMeta, Series, Table, TableBuilder, keep_hottest, sum, to_notes,
+    },
+    patterns::Picture,
     signals::Signals,
 };
 
@@ -36,7 +41,7 @@ const MAX_SIZE: u64 = 16 << 30;
 /// The version of the format. A change that this version can't read gets another number.
 const VERSION: u32 = 1;
 
-/// The start of a file. The signals follow, [`KEYS`] and the matrix of the hot keys; both can be `null`. Then [`MATRICES`], the
+/// The start of a file. The signals follow, [`KEYS`] and the matrix of the hot keys, [`PATTERNS`] and theirs; each can be `null`. Then [`MATRICES`], the
 /// matrices with commas between them, and [`END`].
 pub(crate) fn start(cluster: &Value, findings: &Value, commands: &Value, notes: &Value) -> String {
     format!(
@@ -47,7 +52,10 @@ pub(crate) fn start(cluster: &Value, findings: &Value, commands: &Value, notes: 
 /// What is between the signals and the hot keys.
 pub(crate) const KEYS: &str = ",\"keys\":";
 
-/// What is between the hot keys and the matrices of the key ranges.
+/// What is before the matrix of the key patterns.
+pub(crate) const PATTERNS: &str = ",\"patterns\":";
+
+/// What is before the matrices of the key ranges.
 pub(crate) const MATRICES: &str = ",\"matrices\":[";
 
 /// The end of a file.
@@ -68,6 +76,8 @@ pub(crate) struct Incident {
     pub(crate) signals: Option<Signals>,
     /// The hot keys. `None` if who saved the file could not see them, or if they were not recorded.
     keys: Option<Saved>,
+    /// The same for the key patterns.
+    patterns: Option<Saved>,
     matrices: Vec<Saved>,
 }
 
@@ -98,6 +108,7 @@ struct Saved {
     /// `None` if the daemon had no history, or was older.
     coverage: Option<Box<RawValue>>,
     stored_writes_until_unix_ms: Option<i64>,
+    unit: Option<Box<RawValue>>,
 }
 
 #[derive(Deserialize)]
@@ -161,6 +172,7 @@ impl<'de> Visitor<'de> for Fields<'_> {
                 "notes" => incident.notes = map.next_value()?,
                 "signals" => incident.signals = serde_json::from_str(map.next_value::<Box<RawValue>>()?.get()).ok(),
                 "keys" => incident.keys = map.next_value()?,
+                "patterns" => incident.patterns = map.next_value()?,
                 "matrices" => matrices = Some(map.next_value()?),
                 _ if is_first => break,
                 _ => drop(map.next_value::<IgnoredAny>()?),
@@ -190,7 +202,7 @@ impl Incident {
         }
         let incident = read?;
         json.end()?;
-        for saved in incident.matrices.iter().chain(&incident.keys) {
+        for saved in incident.matrices.iter().chain(&incident.keys).chain(&incident.patterns) {
             saved.check().map_err(|message| InvalidIncident::Damaged(saved.series, message))?;
         }
         Ok(incident)
@@ -203,11 +215,20 @@ impl Incident {
     }
 
     /// The answer to a query for the matrix, as JSON. `None` if the file does not have the series, or no keys.
-    pub(crate) fn matrix(&self, query: &MatrixQuery) -> Option<Vec<u8>> {
-        if query.by_key {
-            return self.keys.as_ref().map(|saved| saved.encode(query));
-        }
-        self.matrices.iter().find(|saved| saved.series == query.series).map(|saved| saved.encode(query))
+    pub(crate) fn matrix(&self, query: &MatrixQuery, by: By) -> Option<Vec<u8>> {
+        let saved = match by {
+            By::Range => self.matrices.iter().find(|saved| saved.series == query.series),
+            By::Key => self.keys.as_ref(),
+            By::Pattern => self.patterns.as_ref(),
+        };
+        saved.map(|saved| saved.encode(query, by))
+    }
+}
+
+impl PackedRow {
+    fn values(&self, columns: &Range<usize>) -> Vec<u64> {
+        let all = simple_decompress::<u64>(&self.values).unwrap_or_default();
+        all.get(columns.clone()).unwrap_or_default().to_vec()
     }
 }
 
@@ -225,25 +246,50 @@ impl Saved {
         wrong.map_or(Ok(()), |id| Err(format!("the bucket_id \"{id}\" is missing or not unique")))
     }
 
-    fn encode(&self, query: &MatrixQuery) -> Vec<u8> {
+    /// The hottest rows in these columns.
+    fn hottest(&self, columns: &Range<usize>, limit: usize) -> Table {
+        let rows = &self.rows;
+        let sum = |row: usize| rows[row].values(columns).into_iter().map(u128::from).sum();
+        let kept = keep_hottest(&rows.iter().map(|row| &row.meta).collect::<Vec<_>>(), limit, sum);
+        let mut table = TableBuilder::new(self.column_unix_ms[columns.clone()].to_vec(), Vec::new());
+        for row in kept.iter().map(|row| &rows[*row]) {
+            let (values, marks) = (row.values(columns), simple_decompress::<u32>(&row.marks).unwrap_or_default());
+            if let Some(marks) = marks.get(columns.clone()).filter(|marks| marks.len() == values.len()) {
+                table.push(Cells { meta: &row.meta, values: &values, marks, notes: &row.notes });
+            }
+        }
+        table.finish()
+    }
+
+    /// The patterns in these columns, added up to at most `limit` rows.
+    fn picture(&self, columns: &Range<usize>, limit: usize) -> Table {
+        let sums: Vec<_> = self.rows.iter().map(|row| (Arc::new(row.meta.clone()), sum(row.values(columns)))).collect();
+        let (picture, mut shown) = (Picture::new(&sums, limit), HashMap::new());
+        for (row, _) in self.rows.iter().zip(&sums).filter(|(_, (_, sum))| *sum > 0) {
+            let totals = shown.entry(picture.row_of(&row.meta)).or_insert_with(|| vec![0_u64; columns.len()]);
+            totals.iter_mut().zip(row.values(columns)).for_each(|(total, value)| *total = total.saturating_add(value));
+        }
+        let (mut table, marks) =
+            (TableBuilder::new(self.column_unix_ms[columns.clone()].to_vec(), Vec::new()), vec![0; columns.len()]);
+        for (meta, values) in &shown {
+            table.push(Cells { meta, values, marks: &marks, notes: &[Note::default()] });
+        }
+        table.finish()
+    }
+
+    fn encode(&self, query: &MatrixQuery, by: By) -> Vec<u8> {
         let Self { series, generated_at, step_ms, column_unix_ms: ends, column_nodes, rows, fanout, coverage, .. } =
             self;
         let from = query.from_unix_ms.map_or(0, |from| ends.partition_point(|end| *end < from));
         let columns = from..query.to_unix_ms.map_or(ends.len(), |to| ends.partition_point(|end| *end < to)).max(from);
-        let values = |row: &PackedRow| simple_decompress::<u64>(&row.values).unwrap_or_default();
-        let sum =
-            |row: usize| values(&rows[row]).iter().take(columns.end).skip(from).map(|count| u128::from(*count)).sum();
-        let kept = keep_hottest(&rows.iter().map(|row| &row.meta).collect::<Vec<_>>(), query.rows, sum);
-        let mut table = TableBuilder::new(ends[columns.clone()].to_vec(), Vec::new());
-        for row in kept.iter().map(|row| &rows[*row]) {
-            let (values, marks) = (values(row), simple_decompress::<u32>(&row.marks).unwrap_or_default());
-            if let (Some(values), Some(marks)) = (values.get(columns.clone()), marks.get(columns.clone())) {
-                table.push(Cells { meta: &row.meta, values, marks, notes: &row.notes });
-            }
-        }
+        let (table, dropped) = match by {
+            By::Pattern => (self.picture(&columns, query.rows), 0),
+            By::Range | By::Key => (self.hottest(&columns, query.rows), rows.len().saturating_sub(query.rows)),
+        };
         let more = [
             coverage.as_ref().map(|coverage| format!(",\"coverage\":{coverage}")),
             query.by_key.then(|| ",\"approximate\":true".to_owned()),
+            self.unit.as_ref().map(|unit| format!(",\"unit\":{unit}")),
             self.stored_writes_until_unix_ms.map(|until| format!(",\"stored_writes_until_unix_ms\":{until}")),
         ];
         let more = &more.into_iter().flatten().collect::<String>();
@@ -252,9 +298,9 @@ impl Saved {
             column_unix_ms: &ends[columns.clone()],
             column_nodes: column_nodes[columns.clone()].to_vec(),
             step_ms: *step_ms,
-            rows_dropped: self.rows_dropped + (rows.len() - kept.len()),
+            rows_dropped: self.rows_dropped + dropped,
             extras: Extras { generated_at, identity: query.identity, fanout: fanout.get().as_bytes(), more },
         };
-        table.finish().encode(0..columns.len(), query.rows, frame)
+        table.encode(0..columns.len(), query.rows, frame)
     }
 }

@@ -21,8 +21,11 @@ use crate::{
     compare::COMPARE_PATH,
     daemon::Access,
     incident::{self, Incident},
-    matrix::Series,
-    query::{CELL_PATH, COMMANDS_PATH, FINDINGS_PATH, FindingsQuery, SIGNALS_PATH, commands_answer, recorded_keys},
+    matrix::{MAX_ROWS, Series},
+    query::{
+        CELL_PATH, COMMANDS_PATH, FINDINGS_PATH, FindingsQuery, SIGNALS_PATH, commands_answer, recorded_keys,
+        recorded_patterns,
+    },
     questions::{CLUSTER_PATH, Cluster, HOT_KEYS_PATH, MATRIX_PATH, MatrixQuery, selected_nodes},
     replication::NOTES_PATH,
     report::REPORT_PATH,
@@ -53,7 +56,7 @@ pub(super) async fn export(access: Access, text: String) -> Result<Response, Api
     about.to_unix_ms = about.to_unix_ms.or_else(|| Some(Timestamp::now().as_millisecond()));
     let findings = find(&access, about).await.ok();
     let notes = notes(&access, about).await.ok();
-    let (mut commands, mut signals, mut keys) = (None, None, None);
+    let (mut commands, mut signals, mut keys, mut patterns) = (None, None, None, None);
     if let Some(history) = history {
         if query.from_unix_ms.is_none() {
             // Without a start, save everything.
@@ -68,6 +71,8 @@ pub(super) async fn export(access: Access, text: String) -> Result<Response, Api
             if access.history_with_keys().await.is_ok() {
                 let query = MatrixQuery { by_key: true, series: Series::Writes, ..query };
                 keys = recorded_keys(&context, &history, query, false).await.ok().flatten();
+                let query = MatrixQuery { rows: MAX_ROWS, ..query };
+                patterns = recorded_patterns(&context, &history, query).await.ok().flatten();
             }
         }
     }
@@ -79,7 +84,8 @@ pub(super) async fn export(access: Access, text: String) -> Result<Response, Api
         answer.as_ref().as_ref().map(|(parts, _)| parts.clone()).map_err(ApiError::from)
     };
     let [first, others @ ..] = Series::ALL;
-    let keys = keys.unwrap_or_else(|| vec!["null".into()]);
+    let [keys, patterns] = [keys, patterns].map(|matrix| matrix.unwrap_or_else(|| vec!["null".into()]));
+    let keys = [keys, vec![incident::PATTERNS.into()], patterns].concat();
     let start = vec![start.into(), signals.unwrap_or_else(|| "null".into()), incident::KEYS.into()];
     let mut file = [start, keys, vec![incident::MATRICES.into()], ask(first).await?].concat();
     let (parts, sent) = channel::bounded(1);
@@ -151,8 +157,8 @@ async fn saved_matrix(request: Request<State>, incident: Arc<Incident>) -> Resul
     if !selected_nodes(text).is_empty() {
         return Err(ApiError::new(400, ErrorCode::InvalidQuery, ONLY_THE_CLUSTER));
     }
-    let query = MatrixQuery::parse(text)?;
-    let matrix = task::spawn_blocking(move || incident.matrix(&query)).await;
+    let (query, by) = MatrixQuery::parse_by(text)?;
+    let matrix = task::spawn_blocking(move || incident.matrix(&query, by)).await;
     let matrix = matrix.ok_or_else(|| ApiError::not_found("the file does not have this"))?;
     let mut response = json(StatusCode::Ok, matrix);
     response.insert_header(SAVED_HEADER, "1");

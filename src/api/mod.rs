@@ -184,7 +184,7 @@ const RECORDED_ROUTES: [&str; 9] = [
 fn user_keys(path: &str, query: &str) -> UserKeys {
     match path {
         HOT_KEYS_PATH => UserKeys::Always,
-        MATRIX_PATH if MatrixQuery::parse(query).is_ok_and(|query| query.by_key) => UserKeys::Always,
+        MATRIX_PATH if MatrixQuery::parse_by(query).is_ok_and(|(query, _)| query.by_key) => UserKeys::Always,
         SIGNALS_PATH if Selection::parse(query).is_ok_and(|wanted| wanted.names_user_keys()) => UserKeys::Always,
         MATRIX_PATH | CELL_PATH | COMMANDS_PATH => UserKeys::Never,
         _ => UserKeys::IfAllowed,

@@ -59,7 +59,9 @@ pub(super) async fn notes(access: &Access, query: FindingsQuery) -> Result<Notes
 pub(super) async fn add(mut request: Request<State>) -> Result<Response, ApiError> {
     let body = json_body(&mut request).await?;
     let access = access(&request)?;
-    if let Some(answer) = access.ask_for_notes((Method::Post, body.clone()), "").await? {
+    if let Some(answer) =
+        access.ask_for_notes((Method::Post, with_time(&body, access.active.snapshot.clock().now_ms())), "").await?
+    {
         return Ok(passed_on(answer));
     }
     let (history, now_ms, keep) = writable(&access).await?;
@@ -88,6 +90,15 @@ pub(super) async fn add(mut request: Request<State>) -> Result<Response, ApiErro
     let mut response = serialized(&stored);
     response.set_status(StatusCode::Created);
     Ok(response)
+}
+
+/// If a daemon stalls, the note goes to the next one, too. With the same time, they have one note and not two.
+fn with_time(body: &[u8], now_ms: i64) -> Vec<u8> {
+    let Ok(serde_json::Value::Object(mut note)) = serde_json::from_slice(body) else { return body.to_vec() };
+    if note.get("unix_ms").is_none_or(serde_json::Value::is_null) {
+        note.insert("unix_ms".to_owned(), now_ms.into());
+    }
+    serde_json::to_vec(&note).unwrap_or_default()
 }
 
 async fn write(access: &Access, history: &Arc<History>, unix_ms: i64, text: String) -> Result<UserNote, ApiError> {

@@ -15,11 +15,12 @@ use crate::{
     compare::{ComparisonQuery, comparison},
     daemon::{Access, Denied},
     history::History,
+    matrix::By,
     node_metrics::Counters,
     nodes::{Answers, AskedFor, Caller, Context, Failure, Question, Snapshot},
     query::{
         CellQuery, Coverage, FindingsAnswer, FindingsQuery, NoCell, cluster_cell, cluster_findings, commands_answer,
-        recorded_hot_keys, recorded_keys, recorded_signals,
+        recorded_hot_keys, recorded_keys, recorded_patterns, recorded_signals,
     },
     questions::{
         Cluster, HOTKEYS_DISABLED, HotKeys, HotKeysQuery, InvalidHotKeysQuery, MatrixQuery, NO_SNAPSHOT, NoHotKeys,
@@ -54,12 +55,18 @@ where
 
 /// `/admin/api/v1/keyviz/matrix`
 pub(super) async fn matrix(access: Access, text: String) -> Result<Response, ApiError> {
-    let query = MatrixQuery::parse(&text)?;
+    let (query, by) = MatrixQuery::parse_by(&text)?;
     if access.is_for_daemon() {
         let own = ask_local(&access, access.caller.clone(), OwnMatrix(query.as_asked())).await?;
         return Ok(in_parts(vec![own]));
     }
-    if query.by_key {
+    if by == By::Pattern {
+        let (context, history) = recorded_for(&access).await?;
+        let patterns = recorded_patterns(&context, &history, query).await;
+        let patterns = patterns.map_err(|why| ApiError::not_reserved(&context.snapshot, &why))?;
+        return patterns.map(in_parts).ok_or_else(|| no_recorded_patterns(&access));
+    }
+    if by == By::Key {
         let (context, history) = recorded_for(&access).await?;
         let keys = recorded_keys(&context, &history, query, access.asked_for == Some(AskedFor::Daemon)).await;
         let keys = keys.map_err(|why| ApiError::not_reserved(&context.snapshot, &why))?;
@@ -307,6 +314,14 @@ fn no_recorded_keys(access: &Access) -> ApiError {
     let why = access.hot_keys_error().map_or_else(String::new, |why| format!("; the last attempt failed: {why}"));
     let message =
         format!("no hot keys are recorded for this time; only those of the eight rows with the most writes are{why}");
+    ApiError::new(404, ErrorCode::NoSnapshot, message)
+}
+
+fn no_recorded_patterns(access: &Access) -> ApiError {
+    let why = access.hot_keys_error().map_or_else(String::new, |why| format!("; the last attempt failed: {why}"));
+    let message = format!(
+        "no key patterns are recorded for this time; they need history.hot_keys, and earlier versions recorded only by=key{why}"
+    );
     ApiError::new(404, ErrorCode::NoSnapshot, message)
 }
 

@@ -6,7 +6,7 @@
 mod signals;
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     fs::{self, File, TryLockError},
     io::{self, Write},
     path::Path,
@@ -29,6 +29,7 @@ use parquet::{
     },
     schema::parser::parse_message_type,
 };
+use rustix::fs::{Access, access};
 use serde_json::Value;
 use surf::StatusCode;
 
@@ -81,6 +82,8 @@ const IDLE: &str = "idle";
 struct Day {
     /// The sum of the counts in each hour that has rows, by its start.
     hours: BTreeMap<i64, u128>,
+    /// The start of each window that has rows.
+    windows: BTreeSet<i64>,
     is_complete: bool,
 }
 
@@ -116,7 +119,9 @@ pub(super) fn export(args: &ExportArgs, client: &Client) -> Result {
         let outcomes = export_day(client, folder, day, oldest)?;
         let why = match outcomes.last() {
             Some(Outcome::NotReported) => Some("is left out: not all nodes have reported this day yet"),
-            Some(Outcome::NotRecorded) => Some("is left out: nothing is recorded of this day"),
+            _ if outcomes.iter().all(|outcome| *outcome == Outcome::NotRecorded) => {
+                Some("is left out: nothing is recorded of this day")
+            }
             // A history begins in the middle of a day.
             _ if day < oldest => None,
             _ => outcomes.contains(&Outcome::Saved { is_complete: false }).then_some("has gaps, or lacks a node"),
@@ -143,15 +148,14 @@ pub(super) fn export(args: &ExportArgs, client: &Client) -> Result {
     Ok(0)
 }
 
-/// Ends with the first series that is left out.
+/// Ends with the first series that nodes may still report.
 fn export_day(client: &Client, folder: &Path, day: i64, oldest: i64) -> Result<Vec<Outcome>> {
     let mut outcomes = Vec::new();
     for series in Series::ALL {
         let path = folder.join(series.as_str()).join(format!("{}.parquet", date(day)));
         // Version 0.1.0 left this behind when it was killed.
         let _removed = fs::remove_file(path.with_extension("new"));
-        // A file that can't be read may be somebody else's.
-        let before = path.exists().then(|| Day::read(&path).unwrap_or(Day { is_complete: true, ..Day::default() }));
+        let before = Day::at(&path);
         if before.as_ref().is_some_and(|before| before.is_complete) {
             outcomes.push(Outcome::Unchanged { is_complete: true });
             continue;
@@ -159,8 +163,7 @@ fn export_day(client: &Client, folder: &Path, day: i64, oldest: i64) -> Result<V
         let draft = Draft::for_user(&path).map_err(not_written(&path))?;
         let outcome = match (write_day(client, series, (day, oldest), (&draft.file, &path))?, before) {
             (Some(new), Some(before)) if !new.improves(&before) => Outcome::Unchanged { is_complete: new.is_complete },
-            (None, Some(_)) => Outcome::Unchanged { is_complete: false },
-            (None, None) => Outcome::NotReported,
+            (None, _) => Outcome::NotReported,
             (Some(new), None) if new.hours.is_empty() => Outcome::NotRecorded,
             (Some(Day { is_complete, .. }), _) => {
                 draft.finish().map_err(not_written(&path))?;
@@ -169,7 +172,7 @@ fn export_day(client: &Client, folder: &Path, day: i64, oldest: i64) -> Result<V
             }
         };
         outcomes.push(outcome);
-        if matches!(outcome, Outcome::NotReported | Outcome::NotRecorded) {
+        if outcome == Outcome::NotReported {
             break;
         }
     }
@@ -177,6 +180,22 @@ fn export_day(client: &Client, folder: &Path, day: i64, oldest: i64) -> Result<V
 }
 
 impl Day {
+    /// `None` if there is no file. One that can't be read may be somebody else's, and one that can't be written is meant to stay. Both
+    /// count as complete.
+    fn at(path: &Path) -> Option<Self> {
+        let (file, stays) = (path.metadata().ok()?, Self { is_complete: true, ..Self::default() });
+        if file.permissions().readonly() || access(path, Access::WRITE_OK).is_err() {
+            return Some(stays);
+        }
+        let warn = |error: &ParquetError| {
+            print_message(
+                Level::Warn,
+                &format!("can't read {}: {error}; delete it to get this day again", path.display()),
+            );
+        };
+        Some(Self::read(path).inspect_err(warn).unwrap_or(stays))
+    }
+
     /// Also reads the files of version 0.1.0, which don't say whether they are complete.
     fn read(path: &Path) -> Result<Self, ParquetError> {
         let reader = SerializedFileReader::new(File::open(path)?)?;
@@ -184,7 +203,7 @@ impl Day {
         let about = |key: &str| entries?.iter().find(|entry| entry.key == key)?.value.as_deref();
         let is_complete = about(COMPLETE) == Some("true");
         if let Some(hours) = about(HOURS) {
-            return Ok(Self { hours: serde_json::from_str(hours).unwrap_or_default(), is_complete });
+            return Ok(Self { hours: serde_json::from_str(hours).unwrap_or_default(), is_complete, ..Self::default() });
         }
         let mut day = Self { is_complete, ..Self::default() };
         for group in (0..reader.num_row_groups()).filter(|_| !is_complete) {
@@ -198,6 +217,7 @@ impl Day {
             }
             for (time, count) in numbers[0].iter().zip(&numbers[1]) {
                 day.add(*time, count.unsigned_abs());
+                day.windows.insert(*time);
             }
         }
         Ok(day)
@@ -207,10 +227,14 @@ impl Day {
         *self.hours.entry(time.div_euclid(HOUR_MS)).or_default() += u128::from(count);
     }
 
-    /// Whether it has more than `other`, and lacks nothing of it. With the same counts, the other one stays: its windows may be
-    /// narrower.
+    /// Whether it has more than `other`, and lacks nothing of it. With the same counts, it must also have all windows of the other one,
+    /// which may be narrower.
     fn improves(&self, other: &Self) -> bool {
-        self.hours != other.hours && other.hours.iter().all(|(hour, count)| self.hours.get(hour) >= Some(count))
+        let has_more =
+            |one: &Self, than: &Self| one.hours.iter().any(|(hour, count)| count > than.hours.get(hour).unwrap_or(&0));
+        let knows_more =
+            self.windows.is_superset(&other.windows) && (self.is_complete || self.windows != other.windows);
+        !has_more(other, self) && (has_more(self, other) || knows_more)
     }
 }
 
@@ -288,6 +312,7 @@ fn write_hour(
     let count = |(row, column): Cell| rows.get(row).map_or(0, |row| row.values[column]);
     for &cell in &cells {
         written.add(ends[cell.1] - step_ms, count(cell));
+        written.windows.insert(ends[cell.1] - step_ms);
     }
     if cells.is_empty() {
         return Ok(());

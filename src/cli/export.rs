@@ -23,7 +23,7 @@ use super::{
 use crate::{
     api::EXPORT_PATH,
     incident::Incident,
-    matrix::{MatrixQuery, Series},
+    matrix::{By, MatrixQuery, Series},
     query::Coverage,
     session::Role,
 };
@@ -45,7 +45,7 @@ pub(super) fn export(args: &ExportArgs, config: Option<&Path>) -> Result {
     // The file has only what the nodes answered. So say if something is missing.
     let mut warnings = BTreeSet::new();
     for series in Series::ALL {
-        let matrix = incident.matrix(&MatrixQuery { series, ..MatrixQuery::default() }).unwrap_or_default();
+        let matrix = incident.matrix(&MatrixQuery { series, ..MatrixQuery::default() }, By::Range).unwrap_or_default();
         warnings.extend(view::warnings_with(&Answer::parse(&matrix).map_err(failed)?, &Coverage::in_answer(&matrix)));
     }
     draft.finish().map_err(not_written(path))?;

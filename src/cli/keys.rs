@@ -263,7 +263,8 @@ impl Wanted {
 
     fn is(&self, user: &UserKey) -> bool {
         let is_part = |rest: &[u8]| self.label().is_some() && matches!(rest.first(), Some(b'/' | b'#'));
-        let rest = user.key.strip_prefix(&self.key[..]);
+        let text = elastickv::unwrapped(&user.key);
+        let rest = user.key.strip_prefix(&self.key[..]).or_else(|| text.strip_prefix(&self.key[..]));
         rest.is_some_and(|rest| rest.is_empty() || is_part(rest) || self.is_group)
     }
 

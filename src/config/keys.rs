@@ -8,8 +8,8 @@ use toml::de::DeValue;
 use super::{
     AuthMode, Config, Dedupe, Loaded, NodeSource, Record,
     kind::{
-        ADMIN_URL, COUNT, FILE, FILTER, FLAG, HOSTS, LISTEN, METRICS_URL, NAME, NODE_URL, PEERS, PUBLIC_URL, RAFT,
-        SOCKET, STEP, ValueError, choice, duration, size,
+        ADMIN_URL, COUNT, FILE, FILTER, FLAG, HOSTS, LISTEN, METRICS_URL, NAME, NODE_URL, PATTERNS, PEERS, PUBLIC_URL,
+        RAFT, SOCKET, STEP, ValueError, choice, duration, size,
     },
 };
 
@@ -217,6 +217,10 @@ keys! {
     "history.hot_keys" in config.history.hot_keys: FLAG, Live,
         "Also records the hot keys of the eight hottest ranges. `false`: nodes are asked for hot keys only when a user \
          does. Nodes write each such request to their audit log.";
+    "history.patterns" in additions.patterns: PATTERNS, Live,
+        "Key patterns of your own, such as `[\"cache:user:*\", \"s3://media/img/*\"]`. `*` stands for any text, and no \
+         other character is special. Keys that match one of them are counted there from the next window on. The daemon \
+         learns patterns for all other keys.";
     "history.record" in additions.record: choice::<Record>("\"always\" or \"auto\""), Live,
         "`\"auto\"`: if the daemons of a cluster reach each other (`server.listen`), two of them record for all, and the others \
          ask them. `\"always\"`: this daemon records in any case.";

@@ -220,6 +220,30 @@ pub(super) const RAFT: Kind<Vec<RaftAddress>> = Kind {
     show: |addresses| addresses.iter().map(RaftAddress::as_str).collect(),
 };
 
+pub(super) const PATTERNS: Kind<Vec<String>> = Kind {
+    word: "a list of key patterns",
+    bounds: AT_MOST,
+    read: Read::Value(|kind, value| list(kind, value, parse_pattern, "[\"user:*\", \"cart:*\"]")),
+    show: |patterns| json!(patterns),
+};
+
+/// Most bytes of a key pattern. It is the name of a row.
+const PATTERN_MAX: usize = 256;
+
+fn parse_pattern(text: &str) -> Result<String, String> {
+    let problem = match text {
+        _ if text.len() > PATTERN_MAX => &format!("is longer than {PATTERN_MAX} bytes; write `*` for a part of it"),
+        _ if text.trim_matches('*').is_empty() => "has no fixed text; write a pattern such as \"cache:user:*\"",
+        _ if text.trim() != text => "has white space at its start or end; remove it, or write `*` for it",
+        _ if text.contains("**") => "has two stars in a row; one stands for any text, also with separators",
+        _ if text.starts_with('^') || [".+", "\\d+", "\\w+", "]+"].iter().any(|sign| text.contains(sign)) => {
+            "looks like a regular expression; write `*` for what varies, as in \"cache:user:*\""
+        }
+        _ => return parse_printable(text),
+    };
+    Err(format!("{} {problem}", quote(text)))
+}
+
 /// Reads a list of strings. Messages show the example, and not a text that may contain a password.
 fn list<T>(
     kind: &Kind<Vec<T>>,

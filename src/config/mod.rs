@@ -88,6 +88,8 @@ pub(crate) struct Additions {
     pub(crate) node_metrics_token_file: Option<PathBuf>,
     /// `history.record`: whether this daemon records.
     pub(crate) record: Record,
+    /// `history.patterns`: key patterns that are used instead of learned ones.
+    pub(crate) patterns: Vec<String>,
 }
 
 /// Whether a daemon records.

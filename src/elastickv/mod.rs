@@ -10,19 +10,24 @@ pub(crate) const ADMIN_PORT: u16 = 8080;
 pub(crate) const RAFT_PORT: u16 = 50051;
 
 mod commands;
+mod estimate;
 mod exposition;
+mod fit;
 mod health;
 mod load;
 mod metrics;
 mod name;
 mod stored;
+mod totals;
 
 pub(crate) use commands::{Command, Protocol, is_batch, is_passed_on, is_read, is_request, writes};
+pub(crate) use estimate::{Estimate, estimate};
 pub(crate) use health::{Counter, Groups, Health, RaftGroup};
 pub(crate) use load::Load;
 pub(crate) use metrics::{Metrics, MetricsReader, Outcome, REDIS_DURATIONS, RaftPort, Requests, Scope};
 pub(crate) use name::{
-    EMPTY, Kind, Place, RAW_KEYS, REDIS, group_name, is_group, may_be_redis, name, parse_group, parse_name, protocol,
-    range_name,
+    EMPTY, Kind, PATTERN_ROW, Place, RAW_KEYS, REDIS, REST_ROW, container, group_name, is_group, may_be_redis, name,
+    parse_group, parse_name, protocol, range_name, unwrapped,
 };
 pub(crate) use stored::decode;
+pub(crate) use totals::Totals;

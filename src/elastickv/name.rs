@@ -59,7 +59,7 @@ pub(crate) const EMPTY: &str = "the empty key";
 ///
 /// `owner` is as in [`Stored::owner`](super::Stored::owner).
 pub(crate) fn name(owner: &[u8], kind: Option<Kind>) -> String {
-    let shown = text::key(owner);
+    let shown = text::key(&unwrapped(owner));
     if owner.is_empty() {
         return EMPTY.to_owned();
     }
@@ -79,6 +79,50 @@ pub(crate) fn name(owner: &[u8], kind: Option<Kind>) -> String {
             format!("{shown} ({kind})")
         }
         _ => shown,
+    }
+}
+
+/// Java's serialization of a string begins with this. Two bytes with the length follow, and then the text.
+const JAVA_STRING: &[u8] = b"\xac\xed\x00\x05t";
+
+/// A key without the bytes that a client library has put around its text. A plain prefix before them stays.
+pub(crate) fn unwrapped(key: &[u8]) -> Cow<'_, [u8]> {
+    without_wrapper(key, |length, text| length == text)
+}
+
+/// `fits` compares the length that the wrapper tells with that of the text.
+fn without_wrapper(key: &[u8], fits: fn(usize, usize) -> bool) -> Cow<'_, [u8]> {
+    let inner = || {
+        let at = memchr::memchr(JAVA_STRING[0], key).and_then(|_| memchr::memmem::find(key, JAVA_STRING))?;
+        let (length, text) = key[at + JAVA_STRING.len()..].split_first_chunk()?;
+        (!text.is_empty() && fits(u16::from_be_bytes(*length).into(), text.len())).then(|| [&key[..at], text].concat())
+    };
+    inner().map_or(Cow::Borrowed(key), Cow::Owned)
+}
+
+/// The pattern of the table, the bucket or the queue that has `owner`. `None` for the keys of Redis, and raw ones.
+pub(crate) fn container(owner: &[u8]) -> Option<String> {
+    let scheme = SCHEMES.iter().find(|scheme| owner.starts_with(scheme.as_bytes()))?;
+    let name = owner[scheme.len()..].split(|byte| *byte == b'/').next()?;
+    let name = str::from_utf8(name).ok().filter(|name| !name.contains(text::is_unsafe))?;
+    Some(format!("{scheme}{name}{}", if *scheme == "sqs://" { "" } else { "/*" }))
+}
+
+/// The bucket id of a pattern's row is this and the pattern.
+pub(crate) const PATTERN_ROW: &str = "pattern:";
+/// The bucket id of the row for what none of the other rows of patterns has.
+pub(crate) const REST_ROW: &str = "other:keys";
+
+/// For example `cache:user:*`, `table orders`, `queue mail` or `s3://media/*`. It names no type: its keys can have several.
+fn pattern_name(pattern: &str) -> String {
+    let table = pattern
+        .strip_suffix("/*")
+        .filter(|table| table.strip_prefix("dynamodb://").is_some_and(|name| !name.contains('/')));
+    match table {
+        Some(table) => name(table.as_bytes(), None),
+        None if SCHEMES.iter().any(|scheme| pattern.starts_with(scheme)) => name(pattern.as_bytes(), None),
+        // As a key, `0x*` would be shown in hexadecimal.
+        None => text::escape(pattern).into_owned(),
     }
 }
 
@@ -120,6 +164,7 @@ pub(crate) fn is_group(prefix: &[u8]) -> bool {
 /// What all things have in common whose names begin with `prefix`, for example `keys that begin with user:07`, `table orders`
 /// or `S3 bucket media`. A name that is cut off in the middle is not shown to people.
 pub(crate) fn group_name(prefix: &[u8]) -> String {
+    let prefix = &*without_wrapper(prefix, |length, text| length >= text);
     // Names can differ in the middle of a letter, or after a space.
     let whole = match std::str::from_utf8(prefix) {
         Err(error) if error.error_len().is_none() => &prefix[..error.valid_up_to()],
@@ -209,6 +254,12 @@ impl Place<'_> {
         if bucket_id.starts_with("key:") {
             return Some(name(start, label.and_then(Kind::parse)).into());
         }
+        if let Some(pattern) = bucket_id.strip_prefix(PATTERN_ROW) {
+            return Some(pattern_name(pattern).into());
+        }
+        if bucket_id == REST_ROW {
+            return Some("all other keys".into());
+        }
         let name = range_name(label, start, end)?;
         // The strings and lists of a route are all counted in the part that has the stored keys, wherever this part ends.
         let is_end_of_route = !bucket_id.contains('#') || bookkeeping;
@@ -264,6 +315,14 @@ mod tests {
     }
 
     #[test]
+    fn text_in_the_serialization_of_java_is_shown_as_text() {
+        assert_eq!(name(b"\xac\xed\0\x05t\0\x06cart:7", Some(Kind::Hash)), "cart:7 (hash)");
+        assert_eq!(name(b"carts:\xac\xed\0\x05t\0\x017", None), "carts:7");
+        assert_eq!(group_name(b"\xac\xed\0\x05t\0\x06cart:"), "keys that begin with cart:");
+        assert_eq!(name(b"\xac\xed\0\x05t\0\x02a", None), "0xaced000574000261", "the length is wrong");
+    }
+
+    #[test]
     fn names_are_read_as_they_are_shown() {
         for key in [&b"user:1"[..], b"a\0b", b"\xff", b"0x41", "\u{9375}".as_bytes(), b" ", b"a (b)"] {
             assert_eq!(parse_name(&name(key, None)), key);
@@ -314,6 +373,11 @@ mod tests {
             ("route:1#5", None, " ", "0", "Redis keys, tables, objects and queues"),
             ("route:1:rawkv", Some("rawkv"), "", "a", "up to a"),
             ("route:2:redis", Some("redis"), "a", "b", "a … b"),
+            ("pattern:0x*", Some("redis"), "0x*", "", "0x*"),
+            ("pattern:dynamodb://orders/*", Some("dynamo"), "", "", "table orders"),
+            ("pattern:dynamodb://orders/eu-*", Some("dynamo"), "", "", "table orders, key eu-*"),
+            ("pattern:sqs://mail", Some("sqs"), "", "", "queue mail"),
+            ("other:keys", None, "", "", "all other keys"),
             ("route:9", None, "zone", "", "from zone on"),
             ("key:dXNlcjo0Mg==", Some("hash"), "user:42", "user:42\0", "user:42 (hash)"),
         ] {

@@ -130,7 +130,7 @@ impl Describer<'_> {
         let named = |name: &dyn Fn(&Keys<'_>, usize) -> String| -> Vec<String> {
             self.keys.map_or_else(Vec::new, |keys| top_keys.iter().map(|key| name(keys, *key)).collect())
         };
-        let hot_keys = named(&|keys, key| text::key(keys.key(key)));
+        let hot_keys = named(&|keys, key| text::key(&crate::elastickv::unwrapped(keys.key(key))));
         let shown = |names: Vec<String>| if *hides_keys { Vec::new() } else { names };
         let meta = |row: &usize| &traffic.rows[*row].meta;
         let until_unix_ms = (!incident.lasts || self.is_past).then_some(end);

@@ -7,7 +7,7 @@
 use std::{
     collections::{HashMap, HashSet},
     ops::{Range, RangeInclusive},
-    sync::mpsc,
+    sync::{Arc, mpsc},
     thread,
 };
 
@@ -16,15 +16,16 @@ use rusqlite::params;
 use super::{
     MAX_STEP_MS, TIMES,
     codec::{self, Packed},
-    file::{COLUMNS_PER_PART, Counted, HistoryError, Store, Stored},
+    file::{COLUMNS_PER_PART, Counted, HistoryError, Store, Stored, Writer},
     keys::{KeyCounts, counts_stored_writes},
     leaders::Leader,
     nodes::{Event, Recorded, Roster},
 };
 use crate::{
-    matrix::{MAX_ROWS, Matrix, Sum, Table},
+    matrix::{MAX_ROWS, Matrix, RowMeta, Sum, Table},
     merge::{Merge, MergeInput},
     nodes::LATEST_MS,
+    patterns::Picture,
 };
 
 /// Most columns of an answer. For a longer time, the columns are wider.
@@ -157,6 +158,13 @@ struct Chosen {
     dropped: usize,
 }
 
+/// In the series with user keys, rows that are not chosen are added to others, so that the total stays.
+enum Folding {
+    /// All but these.
+    ColdKeys(HashSet<String>),
+    Patterns(Picture),
+}
+
 impl Store {
     /// Reads from the file, and adds the windows of `live` that are not in the file yet.
     pub(crate) fn answer(
@@ -166,8 +174,8 @@ impl Store {
         live: &mut impl Live,
     ) -> Result<Answer, HistoryError> {
         let oldest = self.times()?.map(|(oldest, _)| oldest);
-        // Keys and commands are recorded together with the writes.
-        let is_matrix = !matches!(wanted.counted, Counted::Keys | Counted::Commands | Counted::Health);
+        // The other series are recorded together with the writes.
+        let is_matrix = wanted.counted.is_matrix();
         let recorded = self.recorded(if is_matrix { wanted.counted } else { Counted::Writes })?;
         let wanted = &self.with_end(wanted.possible(), live, &recorded)?;
         let (parts, roster) = (self.parts_of(wanted)?, self.roster(recorded.clone())?);
@@ -177,19 +185,19 @@ impl Store {
         let mut sum = Sum::new(step_ms, *columns.start(), *columns.end());
         // The first column begins one step before its end.
         let parts = self.shown_parts(wanted.counted, columns.start() - step_ms + 1, columns.end() + 1)?;
-        let (rows, hot_keys) = match rows {
-            rows if wanted.counted != Counted::Keys => (rows, None),
-            Rows::Hottest(limit) => (Rows::All, Some(self.hottest_keys(&parts, limit)?)),
-            _ => (Rows::All, Some(self.hottest_keys(&parts, MAX_ROWS)?)),
-        };
         let live = live.merge(recorded, step_ms, columns.clone());
         let times = times_of_answer(wanted, step_ms, &columns, &parts, &live);
-        let chosen = self.choose(rows, &parts, &live, &times)?;
+        let folding = self.folding(wanted.counted, rows, &parts, &times)?;
+        let chosen = if folding.is_some() { None } else { self.choose(rows, &parts, &live, &times)? };
         let mut stored_writes_until = None;
         self.each(&parts, chosen.as_ref().map(|chosen| &chosen.ids), |table| {
-            if let Some(hot_keys) = &hot_keys {
-                stored_writes_until = stored_writes_until.max(counts_stored_writes(table));
-                table.fold_cold_keys(hot_keys);
+            match &folding {
+                Some(Folding::ColdKeys(hot_keys)) => {
+                    stored_writes_until = stored_writes_until.max(counts_stored_writes(table));
+                    table.fold_cold_keys(hot_keys);
+                }
+                Some(Folding::Patterns(picture)) => picture.rename(table),
+                None => {}
             }
             sum.add(table);
         })?;
@@ -247,6 +255,39 @@ impl Store {
             }
             Ok(())
         })
+    }
+
+    /// `None` if rows are left out instead. Of patterns, all rows and single ones are read as they were recorded.
+    fn folding(
+        &mut self,
+        counted: Counted,
+        rows: Rows<'_>,
+        parts: &[Stored],
+        times: &Range<i64>,
+    ) -> Result<Option<Folding>, HistoryError> {
+        Ok(match (counted, rows) {
+            (Counted::Keys, Rows::Hottest(limit)) => Some(Folding::ColdKeys(self.hottest_keys(parts, limit)?)),
+            (Counted::Keys, _) => Some(Folding::ColdKeys(self.hottest_keys(parts, MAX_ROWS)?)),
+            (Counted::Patterns, Rows::Hottest(limit)) => {
+                Some(Folding::Patterns(Picture::new(&self.row_sums(parts, times)?, limit)))
+            }
+            _ => None,
+        })
+    }
+
+    /// The rows of a series in the last day that has any, the largest sum first. Their cells are not unpacked.
+    pub(crate) fn latest_rows(&mut self, counted: Counted, now_ms: i64) -> Result<Vec<Arc<RowMeta>>, HistoryError> {
+        let parts = self.parts_of(&Wanted::all(counted, now_ms))?;
+        let mut rows = self.row_sums(&parts, &TIMES)?;
+        rows.sort_by(|(a, more), (b, less)| less.cmp(more).then_with(|| a.bucket_id.cmp(&b.bucket_id)));
+        Ok(rows.into_iter().map(|(meta, _)| meta).collect())
+    }
+
+    /// The description and the sum of each row that has counts in `times`.
+    fn row_sums(&mut self, parts: &[Stored], times: &Range<i64>) -> Result<Vec<(Arc<RowMeta>, u64)>, HistoryError> {
+        let sums = self.sums(parts, times)?.into_iter().filter(|(_, sum)| *sum > 0);
+        let mut writer = Writer { db: &self.db, ranges: &mut self.ranges };
+        sums.map(|(id, sum)| Ok((writer.range(id)?, sum))).collect()
     }
 
     /// Over a long time, there can be many thousand keys.
@@ -448,15 +489,13 @@ fn columns(
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use proptest::prelude::*;
 
     use super::*;
     use crate::{
         config::{Dedupe, Step},
         history::History,
-        matrix::{Note, Row, RowMeta, Series},
+        matrix::{Note, Row, Series},
         merge::Options,
     };
 

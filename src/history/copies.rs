@@ -44,6 +44,8 @@ pub(crate) struct Copied {
 pub(crate) struct Members {
     pub(crate) nodes: Vec<Arc<Node>>,
     pub(crate) clock: Clock,
+    /// Whether this daemon reads their metrics.
+    pub(crate) tell_metrics: bool,
 }
 
 /// What became of the copy of a group.
@@ -51,7 +53,7 @@ pub(crate) struct Members {
 pub(crate) struct Taken {
     /// How many columns were better than the own ones.
     pub(crate) columns: usize,
-    /// Some better columns can't be taken yet, because this daemon may still record a part of them.
+    /// Some better columns can't be taken yet, because this daemon may still record a part of them, or has another width there.
     pub(crate) has_more: bool,
     /// Some of those are not among the newest: this daemon is behind.
     pub(crate) is_behind: bool,
@@ -97,7 +99,7 @@ impl Store {
         Ok(Inventory {
             nodes: self.recorded(Counted::Writes)?,
             leaders: self.leaders()?,
-            retired: self.retired_after(self.kept_from_ms())?,
+            retired: self.retired_after(i64::MIN)?,
             events: self.all_events()?,
             notes: Notes::default(),
             totals: groups.iter().map(|(group, (_, total))| (*group, *total)).collect(),
@@ -108,7 +110,9 @@ impl Store {
     /// The same for a daemon of 0.1.0, which can't read an inventory with a series that it does not know.
     pub(crate) fn inventory_for_earlier(&self) -> Result<Inventory, HistoryError> {
         let mut all = self.inventory()?;
-        all.groups.retain(|(group, _)| group.counted != Counted::Health);
+        all.groups.retain(|(group, _)| {
+            group.counted.is_matrix() || matches!(group.counted, Counted::Keys | Counted::Commands)
+        });
         Ok(Inventory { notes: self.note_set()?.to_earlier(), ..all })
     }
 
@@ -131,13 +135,15 @@ impl Store {
         let (nodes, mut theirs) = copied.unpack(group)?;
         let (own, other_widths) = self.parts_of_group(group)?;
         let (recorded, oldest) = (self.recorded(group.counted)?, self.copied_from_ms());
-        let newest = self.newest(group.counted)?.filter(|_| group.counted == Counted::Commands);
+        let newest = self.newest(group.counted)?.filter(|_| group.counted == Counted::Commands && members.tell_metrics);
         let taken = self.change(|writer| {
             let (known, both) = (writer.sum(group, &own)?, Both::of(writer, &recorded, &nodes, members)?);
             let (own_columns, their_columns) = (qualities(&known, &recorded), qualities(&theirs, &nodes));
             let numbers: Vec<_> = theirs.nodes.iter().map(|nodes| both.own_numbers(nodes)).collect();
             let mut better = better_columns(&own_columns, &their_columns, oldest);
+            let all = better.len();
             better.retain(|end| !other_widths.iter().any(|(from, to)| end - group.step_ms < *to && from < end));
+            let has_other_width = better.len() < all;
             let has_ids = |end: &i64| theirs.ends.binary_search(end).is_ok_and(|column| numbers[column].is_some());
             let lacks_ids = !better.iter().all(|end| has_ids(end) || own_columns.contains_key(end));
             let is_settled = |end: &i64| both.progress.is_settled(end.saturating_add(group.step_ms));
@@ -157,7 +163,7 @@ impl Store {
                     .into_iter()
                     .try_for_each(|(node, until)| writer.set_until(group.counted, node, until))?;
             }
-            Ok(Taken { columns: ends.len(), has_more: !later.is_empty(), is_behind, lacks_ids })
+            Ok(Taken { columns: ends.len(), has_more: has_other_width || !later.is_empty(), is_behind, lacks_ids })
         })?;
         self.has_unused_ranges |= taken.columns > 0;
         Ok(taken)
@@ -341,7 +347,7 @@ mod tests {
         let take = |(group, _)| {
             let json = serde_json::to_vec(&from.store().copy(group).unwrap()).unwrap();
             let nodes = members.iter().map(|node| member(*node)).collect();
-            let members = Members { nodes, clock: Clock::read(end(1000), Duration::ZERO) };
+            let members = Members { nodes, clock: Clock::read(end(1000), Duration::ZERO), tell_metrics: false };
             to.store().take_over(group, serde_json::from_slice(&json).unwrap(), &members).unwrap().columns
         };
         missed.into_iter().map(take).sum()

@@ -50,10 +50,24 @@ words! {
         WriteBytes = "write_bytes",
         /// Writes to user keys. Only the hottest keys are counted.
         Keys = "keys",
+        /// The same writes by [key pattern](crate::patterns). All sampled keys are counted.
+        Patterns = "patterns",
+        /// The attempts to write a hot key beyond its requests, because writes collided.
+        Repeated = "repeated",
         /// Requests by command, result and time. See [`commands`](crate::commands).
         Commands = "commands",
         /// What requests cost, and how the nodes are doing. See [`signals`](crate::signals).
         Health = "health",
+    }
+}
+
+impl Counted {
+    /// The series with user keys. One daemon asks the nodes for them, and only with `history.hot_keys`.
+    pub(crate) const OF_KEYS: [Self; 3] = [Self::Keys, Self::Patterns, Self::Repeated];
+
+    /// Whether it is one of the nodes' own series.
+    pub(super) fn is_matrix(self) -> bool {
+        matches!(self, Self::Reads | Self::Writes | Self::ReadBytes | Self::WriteBytes)
     }
 }
 

@@ -2,7 +2,8 @@
 //!
 //! A term has one leader, but a cluster that is set up again at the same addresses counts its terms from 1 again. No term outlasts
 //! a restart of its leader. So a restart retires what is known of that node: it becomes an event `led:GROUP:TERM`, which holds only
-//! for the time before it. The event is also the tombstone that keeps other daemons from bringing the old leader back.
+//! for the time before it. The event is also the tombstone that keeps other daemons from bringing the old leader back, so
+//! it stays beyond the retention, like the leaders themselves.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -106,10 +107,11 @@ impl Store {
     /// Adds what another daemon knows.
     pub(super) fn copy_leaders(&mut self, leaders: &[Leader], retired: &[Retired]) -> Result<(), HistoryError> {
         let known: HashSet<Retired> = self.retired_after(i64::MIN)?.into_iter().collect();
-        let tombstones: HashSet<&Leader> = known.iter().chain(retired).map(|(leader, _)| leader).collect();
-        let oldest = self.copied_from_ms();
+        // If the other daemon has a tombstone and the leader, that node has led the same term again.
+        let is_unknown_there = |(leader, _): &&Retired| retired.iter().all(|(theirs, _)| theirs != leader);
+        let tombstones: HashSet<&Leader> = known.iter().filter(is_unknown_there).map(|(leader, _)| leader).collect();
         self.change(|writer| {
-            let mut new = retired.iter().filter(|retired| retired.1 >= oldest && !known.contains(retired));
+            let mut new = retired.iter().filter(|retired| !known.contains(retired));
             new.try_for_each(|retired| writer.add_retired(retired))?;
             leaders
                 .iter()

@@ -9,10 +9,10 @@ use rusqlite::{Connection, OptionalExtension, params};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    MIN_FREE, TIMES,
+    TIMES,
     file::{self, COLUMNS_PER_PART, HistoryError, Store},
     notes,
-    space::free_bytes,
+    space::is_disk_full,
     upkeep::DAY_MS,
 };
 use crate::text::{moment, plural};
@@ -133,7 +133,7 @@ impl Store {
         };
         let mut limits = before.change_to(keep_ms, now_ms, confirmed_ms);
         // On a full disk, people lower the limit to make space.
-        if free_bytes(&self.path) < MIN_FREE {
+        if is_disk_full(&self.path) {
             limits.earlier.clear();
         }
         self.retention.limits = Some(limits.clone());

@@ -13,6 +13,7 @@ use std::{
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 
 use super::{
+    MIN_FREE,
     file::{HistoryError, Store},
     upkeep::end_of_part,
 };
@@ -24,7 +25,7 @@ const RESERVE: u64 = 2 << 20;
 const PART_FOR_RESERVE: u64 = 8;
 
 /// The disk must have so many times the reserve. The last space of a disk belongs to others.
-const MIN_FREE: u64 = 4;
+const FREE_FACTOR: u64 = 4;
 
 /// Pages that are given back in one transaction: 8 MB. If the disk is nearly full, it is so many that the log has place for
 /// them twice. So there is more space for each next transaction.
@@ -55,7 +56,7 @@ impl Reserve {
     /// Takes the space again, if the disk has enough.
     fn renew(&self, max_size: u64) {
         let wanted = RESERVE.min(max_size / PART_FOR_RESERVE);
-        if self.bytes() == wanted || free_bytes(&self.0) < wanted.saturating_mul(MIN_FREE) {
+        if self.bytes() == wanted || free_bytes(&self.0) < wanted.saturating_mul(FREE_FACTOR) {
             return;
         }
         self.use_up();
@@ -183,6 +184,12 @@ impl Store {
 pub(super) fn free_bytes(path: &Path) -> u64 {
     let folder = path.parent().unwrap_or(path);
     statvfs(folder).map_or(0, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+/// `false` if that is not known: some file systems tell no sizes.
+pub(super) fn is_disk_full(path: &Path) -> bool {
+    statvfs(path.parent().unwrap_or(path))
+        .is_ok_and(|disk| disk.f_blocks > 0 && disk.f_bavail.saturating_mul(disk.f_frsize) < MIN_FREE)
 }
 
 /// Whether the disk has space for more than new windows. These get 64 MiB, a week of 1,024 busy ranges, or a quarter of a small disk.

@@ -168,7 +168,8 @@ fn thirty_days_of_minutes() {
             let mut json = Vec::new();
             longest = longest.max(time(|| json = serde_json::to_vec(&history.store().copy(group).unwrap()).unwrap()));
             sent += json.len() as u64;
-            let members = Members { nodes: members.clone(), clock: Clock::read(END, Duration::ZERO) };
+            let members =
+                Members { nodes: members.clone(), clock: Clock::read(END, Duration::ZERO), tell_metrics: false };
             taken += copy.store().take_over(group, serde_json::from_slice(&json).unwrap(), &members).unwrap().columns;
         }
     });

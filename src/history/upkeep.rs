@@ -99,7 +99,7 @@ impl Store {
         if groups.len() >= PACKED_AT_ONCE {
             return Ok(true);
         }
-        self.db.prepare_cached("DELETE FROM event WHERE unix_ms < ?1")?.execute([oldest])?;
+        self.db.prepare_cached("DELETE FROM event WHERE unix_ms < ?1 AND event NOT GLOB 'led:*'")?.execute([oldest])?;
         if self.has_unused_ranges {
             self.forget_ranges()?;
         }

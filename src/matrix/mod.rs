@@ -32,11 +32,11 @@ pub(crate) use encode::Frame;
 pub use encode::{Extras, encode};
 pub use identities::Identities;
 pub use identities::IdentitiesBuilder;
+pub(crate) use query::{By, all, first, series};
 pub use query::{
     HotKeysQuery, InvalidHotKeysQuery, InvalidQuery, MATRIX_PATH, MAX_ROWS, MatrixQuery, NodeQuery, RowName,
     selected_nodes,
 };
-pub(crate) use query::{all, first, series};
 pub(crate) use table::{Cells, Note, Sum, Table, TableBuilder, keep_hottest, sum, to_f64, to_notes};
 
 use crate::{elastickv::Place, words::words};

@@ -46,6 +46,17 @@ impl Default for MatrixQuery {
     }
 }
 
+/// How many rows an answer by pattern has by default. So many fit on a screen.
+const PATTERN_ROWS: usize = 30;
+
+/// What the rows of a matrix are. [`MatrixQuery`] was released with `by_key`, which is true for keys and for patterns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum By {
+    Range,
+    Key,
+    Pattern,
+}
+
 /// A query parameter has an invalid value. The message names the parameter and the valid values.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
@@ -74,6 +85,22 @@ impl MatrixQuery {
             }
             _ => Ok(parsed),
         }
+    }
+
+    /// Like [`MatrixQuery::parse`], but `by` can also be `pattern`.
+    pub(crate) fn parse_by(query: &str) -> Result<(Self, By), InvalidQuery> {
+        let by = match first(query, "by").as_deref() {
+            None | Some("range") => return Ok((Self::parse(query)?, By::Range)),
+            Some("key") => return Ok((Self::parse(query)?, By::Key)),
+            Some("pattern") => By::Pattern,
+            Some(_) => return Err(InvalidQuery("by must be range, key or pattern".into())),
+        };
+        let parsed = Self::parse(&format!("by=&{query}"))?;
+        if parsed.series != Series::Writes {
+            return Err(InvalidQuery("by=pattern needs series=writes: nodes count only the keys of writes".into()));
+        }
+        let rows = if first(query, "rows").is_some() { parsed.rows.min(MAX_ROWS) } else { PATTERN_ROWS };
+        Ok((Self { rows, by_key: true, ..parsed }, by))
     }
 
     /// The same query for one node, with the caller's number of rows and time range.

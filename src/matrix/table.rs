@@ -13,6 +13,7 @@ use std::{
 };
 
 use super::RowMeta;
+pub(crate) use crate::counts::{sum, to_f64};
 
 /// Columns of one series. Each cell is at `row * columns + column`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -181,17 +182,6 @@ pub(crate) fn keep_hottest(rows: &[&RowMeta], limit: usize, sum: impl FnMut(usiz
     }
     kept.sort_unstable_by_key(|&index| (rows[index].start_bytes(), &rows[index].bucket_id));
     kept
-}
-
-/// The sum of these counts, at most `u64::MAX`.
-pub(crate) fn sum(counts: impl IntoIterator<Item = u64>) -> u64 {
-    counts.into_iter().fold(0, u64::saturating_add)
-}
-
-/// A count for a rate or a share. These need not be exact.
-#[expect(clippy::cast_precision_loss, reason = "16 digits are enough")]
-pub(crate) fn to_f64(count: u64) -> f64 {
-    count as f64
 }
 
 /// Turns lists of groups, terms and conflicts into notes. The result has the place of each cell's note, and the notes.

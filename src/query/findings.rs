@@ -18,7 +18,7 @@ use super::{
 use crate::{
     findings::{self, Background, Election, Finding, Found, Group, Input, Kind, Member, Returning, Traffic},
     history::{self, Counted, Event, History, Leader, NodeEventKind, Wanted},
-    matrix::{InvalidQuery, MAX_ROWS, MatrixQuery, Series, first, series},
+    matrix::{InvalidQuery, MAX_ROWS, MatrixQuery, Series, Sum, first, series},
     merge::Merged,
     node_metrics::Commands,
     nodes::{Context, FanoutBlock, Memory, Snapshot},
@@ -414,10 +414,28 @@ async fn commands(
 async fn hot_keys(context: &Context, history: Option<&Arc<History>>, query: FindingsQuery) -> Option<(Merged, Memory)> {
     // The search of each series needs memory, too. If there is little, it knows fewer keys.
     let (answer, mut memory) = read(context, history?, Counted::Keys, query.around(), (MAX_ROWS, 4)).await.ok()?;
-    let answer = answer.only_requests();
+    let mut answer = answer.only_requests();
+    let repeated = read(context, history?, Counted::Repeated, query.around(), (MAX_ROWS, 1)).await.ok();
+    if let Some((repeated, _memory)) = repeated {
+        add_repeated(&mut answer, &repeated);
+    }
     let merged = task::spawn_blocking(move || answer.table.to_merged(Series::Writes, answer.step_ms, usize::MAX)).await;
     memory.shrink((merged.rows.len() * merged.column_unix_ms.len() * size_of::<u64>()) as u64);
     Some((merged, memory)).filter(|(merged, _)| !merged.rows.is_empty())
+}
+
+/// What nodes have to do is the attempts, so these decide whether a key is hot.
+fn add_repeated(keys: &mut history::Answer, repeated: &history::Answer) {
+    let (Some(step_ms), Some(&first), Some(&last)) = (keys.step_ms, keys.table.ends.first(), keys.table.ends.last())
+    else {
+        return;
+    };
+    if !repeated.table.rows.is_empty() && repeated.step_ms <= keys.step_ms {
+        let mut sum = Sum::new(step_ms, first, last);
+        sum.add(&repeated.table);
+        sum.add(&keys.table);
+        keys.table = sum.finish();
+    }
 }
 
 /// The Raft groups, each with its current leader and its members, and what else is known about them.

@@ -285,6 +285,7 @@ pub(crate) fn encode(
         fanout: &serde_json::to_vec(block).unwrap_or_default(),
         more: &(about_history(answer, coverage)
             + if query.by_key { ",\"approximate\":true" } else { "" }
+            + if query.by_key && earlier.is_none() { ",\"unit\":\"requests\"" } else { "" }
             + &earlier.unwrap_or_default()),
     };
     let (table, step_ms, rows_dropped) = (&answer.table, answer.step_ms, answer.rows_dropped);

@@ -6,6 +6,7 @@ mod coverage;
 mod findings;
 mod hot_keys;
 mod matrix;
+mod patterns;
 mod returning;
 mod signals;
 
@@ -20,4 +21,5 @@ pub(crate) use hot_keys::{recorded_hot_keys, recorded_keys};
 #[cfg(test)]
 pub(crate) use matrix::encode;
 pub(crate) use matrix::{Asked, NoRecorded, NotReserved, about_history, read, recorded_matrix, reserve};
+pub(crate) use patterns::recorded_patterns;
 pub(crate) use signals::{SIGNALS_PATH, recorded_signals};

@@ -11,7 +11,7 @@ use std::{
 use jiff::{Timestamp, ToSpan, tz::TimeZone};
 
 use crate::{
-    elastickv::Requests,
+    elastickv::{Requests, unwrapped},
     findings::{EARLY_OR_LATE_MS, Every, Finding, Found, Habit, Kind, Returns, Severity},
     history::{Counted, History, Rows, Wanted, is_key},
     matrix::{MAX_ROWS, RowMeta, Table, to_f64},
@@ -166,7 +166,7 @@ impl<'a> Past<'a> {
         let step_ms = answer.step_ms?;
         let is_affected = |meta: &RowMeta| match &prefix {
             _ if is_of_commands => is_read_of(&finding.name, meta),
-            Some(prefix) => is_key(meta) && text::key(meta.start_bytes()).starts_with(prefix),
+            Some(prefix) => is_key(meta) && text::key(&unwrapped(meta.start_bytes())).starts_with(prefix),
             None => true,
         };
         let counts = sums(&answer.table, is_affected);

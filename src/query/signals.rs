@@ -23,7 +23,8 @@ const IN_METRICS: [SubjectKind; 4] =
 const IN_RANGES: &[SubjectKind] = &[SubjectKind::Cluster, SubjectKind::Ranges];
 
 /// The subjects and the measure of each matrix.
-const MATRICES: [(Counted, &[SubjectKind], Measure); 5] = [
+const MATRICES: [(Counted, &[SubjectKind], Measure); 6] = [
+    (Counted::Patterns, &[SubjectKind::Pattern], Measure::WriteRequests),
     (Counted::Keys, &[SubjectKind::Key], Measure::WriteRequests),
     (Counted::Writes, IN_RANGES, Measure::StoredWrites),
     (Counted::Reads, IN_RANGES, Measure::StoredReads),
@@ -57,6 +58,7 @@ pub(crate) async fn recorded_signals(
             [SubjectKind::Key] => {
                 traffic(answer.only_requests(), Made::Keys, &snapshot, times.1).of_keys(is_key, &wanted)
             }
+            [SubjectKind::Pattern] => traffic(answer, Made::Keys, &snapshot, times.1).of_patterns(&wanted),
             _ => traffic(answer, Made::Recorded, &snapshot, times.1).of_ranges(measure, &wanted),
         });
         let part = part.await;

@@ -101,7 +101,7 @@ pub(crate) async fn lists(
     let (mut lists, mut errors) = (Vec::new(), Vec::new());
     for node in &mut answers.nodes {
         match node.answer.take() {
-            Some(Ok(list)) => lists.push(list),
+            Some(Ok(list)) => lists.push(NodeKeys { node_id: node.report.node_id.clone(), ..list }),
             Some(Err(failure)) => {
                 // A node without traffic there is well, and contributes nothing.
                 if failure.code.as_deref() != Some(NO_SNAPSHOT) {
@@ -130,7 +130,7 @@ pub(crate) struct NodeKeys {
     label: Option<String>,
     series: Series,
     keys: Vec<StoredKey>,
-    sample_rate: u64,
+    pub(crate) sample_rate: u64,
     sampled_n: u64,
     #[serde(default)]
     dropped_samples: u64,
@@ -141,6 +141,8 @@ pub(crate) struct NodeKeys {
     error_bound: u64,
     pub(crate) snapshot_at: Timestamp,
     fanout: Option<Merged>,
+    #[serde(skip)]
+    pub(crate) node_id: Option<String>,
     #[serde(skip)]
     _memory: Option<Memory>,
 }

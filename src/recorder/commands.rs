@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use super::sources::Sources;
+use super::{readings::Readings, sources::Sources};
 use crate::{
     elastickv::Groups,
     history::{Counted, History, HistoryError, Recorded, Store, Wanted},
@@ -18,6 +18,7 @@ pub(super) struct Counting {
     growth: Growth,
     requests: RequestColumns,
     tally: Tally,
+    pub(super) totals: Readings,
 }
 
 /// Asks all nodes for their metrics, and stores what has happened since the last time.
@@ -25,7 +26,7 @@ pub(super) async fn record_commands(
     context: &Context,
     history: &Arc<History>,
     sources: &Sources,
-    Counting { growth, requests, tally }: &mut Counting,
+    Counting { growth, requests, tally, totals }: &mut Counting,
 ) -> Result<(), HistoryError> {
     let known = history.run(|store| Ok((store.step_ms(Counted::Writes)?, store.recorded(Counted::Writes)?)));
     let (Some(step_ms), recorded) = known.await? else { return Ok(()) };
@@ -34,6 +35,7 @@ pub(super) async fn record_commands(
     for (metrics, at_ms) in sources.metrics(context).await {
         let groups = metrics.health.as_ref().map(|health| health.groups.clone()).unwrap_or_default();
         readings.extend(metrics.node.clone().map(|node| Reading { node, is_up: Some(true), groups }));
+        totals.add(&metrics, at_ms);
         growth.add(metrics, at_ms, step_ms, |share| {
             requests.add(share);
             tally.add(share, step_ms);

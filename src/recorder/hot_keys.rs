@@ -5,18 +5,24 @@ use std::{
     cmp::Reverse,
     collections::{BTreeMap, HashMap},
     hash::{BuildHasher, BuildHasherDefault, DefaultHasher},
+    ops::Range,
     sync::Arc,
 };
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use futures_util::future::join_all;
 
-use super::sources::Sources;
+use super::{
+    patterns::{Learning, Window},
+    readings::Readings,
+    sources::Sources,
+};
 use crate::{
-    elastickv::{self, Kind, Load},
+    elastickv::{self, Estimate, Load, Totals},
     history::{Counted, History, HistoryError, Rows, Store, Wanted, other_keys},
     matrix::{HotKeysQuery, MAX_ROWS, RowMeta, RowName, Table},
     nodes::{Caller, Context, Node, NodeReport, Snapshot, TOLERANCE_MS},
+    patterns::Sampled,
     questions::hot_keys::{NodeKeys, add_up, lists},
 };
 
@@ -37,6 +43,7 @@ pub(super) async fn record_hot_keys(
     caller: &Arc<Caller>,
     history: &Arc<History>,
     sources: &Sources,
+    (learning, readings): (&Arc<Learning>, &Readings),
 ) -> Result<Option<String>, HistoryError> {
     let Some(step_ms) = history.run(|store| store.step_ms(Counted::Writes)).await? else { return Ok(None) };
     let now_ms = context.snapshot.clock().now_ms();
@@ -65,6 +72,8 @@ pub(super) async fn record_hot_keys(
     let snapshots = snapshots.map(|at| if at.abs_diff(now_ms) > TOLERANCE_MS.unsigned_abs() { now_ms } else { at });
     let Some(newest) = snapshots.max() else { return Ok(error) };
     let end = (newest + step_ms / 2).div_euclid(step_ms) * step_ms;
+    let totals = totals(&found, readings, newest - step_ms..newest);
+    let (learning, given) = (Arc::clone(learning), context.snapshot.additions.patterns.clone());
     history
         .run(move |store| {
             let times =
@@ -74,7 +83,18 @@ pub(super) async fn record_hot_keys(
                 return Ok(());
             }
             let nodes = store.recorded(Counted::Keys)?.numbers(&nodes);
-            store.add(Counted::Keys, step_ms, &table(end, nodes, &found), &[])
+            let owners = owners(&found);
+            let sample_rate = found.iter().flat_map(|(_, lists)| lists).map(|list| list.sample_rate).max();
+            let loads = owners.iter().map(|(key, owner)| (&**key, &owner.load)).collect();
+            let estimate = elastickv::estimate(&loads, sample_rate.unwrap_or(1), totals.as_ref());
+            let [requests, repeated] = tables(end, &nodes, &estimate, &owners);
+            store.add(Counted::Keys, step_ms, &requests, &[])?;
+            if !repeated.rows.is_empty() {
+                store.add(Counted::Repeated, step_ms, &repeated, &[])?;
+            }
+            let keys =
+                estimate.keys.iter().map(|one| Sampled { key: &one.key, kind: one.kind, requests: one.requests });
+            learning.record(store, Window { end, step_ms, nodes, keys: keys.collect(), rest: estimate.rest }, &given)
         })
         .await?;
     Ok(None)
@@ -102,7 +122,9 @@ fn hottest(store: &mut Store, step_ms: i64, now_ms: i64, nodes: usize) -> Result
     let table = store.answer(&lately, Rows::Hottest(MAX_ROWS), &mut ())?.table;
     for (&end, reported) in table.ends.iter().zip(&table.nodes) {
         if reported.len() >= nodes && table.only(end..end + 1).rows.is_empty() {
-            store.add(Counted::Keys, step_ms, &Table::column(end, reported.clone(), []), &[])?;
+            for counted in [Counted::Keys, Counted::Patterns] {
+                store.add(counted, step_ms, &Table::column(end, reported.clone(), []), &[])?;
+            }
         }
     }
     let mut rows: Vec<(u64, RowName)> = Vec::new();
@@ -127,75 +149,67 @@ struct Owner {
     rows: Vec<(u64, u64, Option<String>)>,
 }
 
-/// One column with the keys of all `lists`. Their counts are requests of clients, not writes of stored keys: only these can
-/// be compared between protocols.
-fn table(end: i64, nodes: Vec<u32>, lists: &[(RowName, Vec<NodeKeys>)]) -> Table {
-    let mut owners: HashMap<Cow<'_, [u8]>, Owner> = HashMap::new();
+/// The requests in this `window` of the node that has sampled the keys. `None` if its metrics are not known, or if several nodes lead
+/// Raft groups: a Redis command is counted by each node that it passes.
+fn totals(lists: &[(RowName, Vec<NodeKeys>)], readings: &Readings, window: Range<i64>) -> Option<Totals> {
+    let mut nodes = lists.iter().flat_map(|(_, lists)| lists).map(|list| list.node_id.as_deref());
+    let first = nodes.next()??;
+    nodes.all(|node| node == Some(first)).then(|| readings.during(first, &window))?
+}
+
+/// What the stored keys in all `lists` belong to. Its busiest row comes first.
+fn owners(lists: &[(RowName, Vec<NodeKeys>)]) -> HashMap<Cow<'_, [u8]>, Owner> {
+    let mut owners: HashMap<_, Owner> = HashMap::new();
     for (row, lists) in lists {
         for (key, counts) in add_up(lists, |_| true) {
             let stored = elastickv::decode(key);
             let owner = owners.entry(stored.owner.clone()).or_default();
             owner.load.add(&stored, counts.reported, counts.certain);
             match owner.rows.iter_mut().find(|(_, id, label)| (*id, label) == (row.route_id, &row.label)) {
-                Some((writes, ..)) => *writes += counts.reported,
+                Some((writes, ..)) => *writes = writes.saturating_add(counts.reported),
                 None => owner.rows.push((counts.reported, row.route_id, row.label.clone())),
             }
         }
     }
-    // Counts may be noise here: 30 neighbouring strings have 240 stored keys, of which a list has 64. Their sum is right, and a
-    // key that is in a list by chance is not there in the next window.
-    let only_deleted = only_deleted(owners.values().map(|owner| &owner.load));
-    let requests = |load: &Load| match (load.requests_with_noise(), load.strings()) {
-        ((requests, Kind::String), (0, _)) => (requests.saturating_mul(only_deleted) / PARTS, Kind::String),
-        (requests, _) => requests,
-    };
-    let mut hottest: Vec<_> = owners.into_iter().map(|(key, owner)| (requests(&owner.load), key, owner)).collect();
+    owners.values_mut().for_each(|owner| owner.rows.sort_by(|a, b| b.cmp(a)));
+    owners
+}
+
+/// One column with the requests of the hottest keys, and one with their repeated attempts. Only requests can be compared between
+/// protocols.
+fn tables(end: i64, nodes: &[u32], estimate: &Estimate, owners: &HashMap<Cow<'_, [u8]>, Owner>) -> [Table; 2] {
+    let mut hottest: Vec<_> = estimate.keys.iter().collect();
     // Many keys are equally hot. Those that are recorded stand for the others, so the order of names must not choose them.
     let chance = |key: &[u8]| BuildHasherDefault::<DefaultHasher>::default().hash_one((key, end));
-    hottest.sort_by_cached_key(|(requests, key, _)| (Reverse(requests.0), chance(key)));
-    let mut rows = Vec::new();
+    hottest.sort_by_cached_key(|one| (Reverse(one.requests), chance(&one.key)));
+    let (mut rows, mut repeated) = (Vec::new(), Vec::new());
     let mut others: BTreeMap<(u64, Option<String>), u64> = BTreeMap::new();
-    for (place, ((requests, kind), key, mut owner)) in hottest.into_iter().enumerate() {
-        owner.rows.sort_by(|a, b| b.cmp(a));
-        let Some((_, route_id, label)) = owner.rows.first().cloned() else { continue };
+    for (place, one) in hottest.into_iter().enumerate() {
+        let ranges = owners.get(&one.key[..]).map_or(&[][..], |owner| &owner.rows);
+        let Some((_, route_id, label)) = ranges.first().cloned() else { continue };
         if place >= KEYS {
-            *others.entry((route_id, label)).or_default() += requests;
+            let requests = others.entry((route_id, label)).or_default();
+            *requests = requests.saturating_add(one.requests);
             continue;
         }
-        let after = key.iter().copied().chain([0]).collect();
         let meta = RowMeta {
-            bucket_id: format!("key:{}", BASE64_STANDARD.encode(&key)),
-            label: Some(kind.to_string()),
-            start: Some(key.into_owned()),
-            end: Some(after),
-            route_ids: Some(owner.rows.iter().map(|(_, id, _)| *id).collect()),
-            route_count: owner.rows.len() as u64,
+            bucket_id: format!("key:{}", BASE64_STANDARD.encode(&one.key)),
+            label: Some(one.kind.to_string()),
+            start: Some(one.key.clone()),
+            end: Some([&one.key[..], &[0]].concat()),
+            route_ids: Some(ranges.iter().map(|(_, id, _)| *id).collect()),
+            route_count: ranges.len() as u64,
             ..RowMeta::default()
         };
-        rows.push((meta, requests));
+        repeated.extend((one.repeated > 0).then(|| (meta.clone(), one.repeated)));
+        rows.push((meta, one.requests));
     }
     let other = |((route_id, label), count)| {
         let meta = RowMeta { label, route_ids: Some(vec![route_id]), route_count: 1, ..RowMeta::default() };
         (other_keys(&meta), count)
     };
-    Table::column(end, nodes, rows.into_iter().chain(others.into_iter().map(other)))
-}
-
-/// For parts of a number.
-const PARTS: u64 = 1000;
-
-/// Each `SET` is counted in the range of its key and in that of the collections. The lists of both have only some of the keys,
-/// and seldom the same. So requests of strings that are known only by the collections' range count only as far as the other
-/// ranges have fewer. Returns their part in thousandths.
-fn only_deleted<'a>(loads: impl Iterator<Item = &'a Load>) -> u64 {
-    let (mut by_value, mut by_deleted, mut only) = (0_u64, 0_u64, 0_u64);
-    for (value, deleted) in loads.map(Load::strings) {
-        by_value = by_value.saturating_add(value);
-        by_deleted = by_deleted.saturating_add(deleted);
-        only = only.saturating_add(if value == 0 { deleted } else { 0 });
-    }
-    let missing = by_deleted.saturating_sub(by_value).min(only);
-    missing.saturating_mul(PARTS) / only.max(1)
+    rows.extend(others.into_iter().map(other));
+    [rows, repeated].map(|rows| Table::column(end, nodes.to_vec(), rows))
 }
 
 #[cfg(test)]

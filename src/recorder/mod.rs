@@ -8,7 +8,9 @@
 mod commands;
 mod hot_keys;
 mod newest;
+mod patterns;
 mod ranges;
+mod readings;
 mod recording;
 #[cfg(test)]
 mod simulation;
@@ -31,6 +33,7 @@ use self::{
     commands::record_commands,
     hot_keys::record_hot_keys,
     newest::{Newest, newest_window},
+    patterns::Learning,
     ranges::{KnownWindows, NotRecorded, WINDOWS_AT_ONCE, due, record, step_to_record},
     sources::Sources,
     state::{Duty, Failed, FindingsFrom, MAX_PAUSE, PAUSE_AFTER_ERROR, State, pause_until_next},
@@ -65,6 +68,7 @@ pub(crate) struct Recorder {
     state: Mutex<State>,
     /// Which nodes tell their metrics and their hot keys.
     pub(crate) sources: Sources,
+    learning: Arc<Learning>,
 }
 
 impl Recorder {
@@ -121,6 +125,7 @@ impl Recorder {
         }
         drop(before);
         self.history.store(None);
+        self.learning.forget();
         let shown = Recording { dir: folder.clone(), ..Recording::default() };
         let Some(folder) = folder else { return self.state().opened(shown, None) };
         let opened = async {
@@ -263,14 +268,15 @@ impl Recorder {
                 recorded = record_series(own, history, series, is_urgent, &windows).await;
             }
         }
+        // The requests of the keys are divided by these totals.
+        if is_new {
+            let error = self.record_commands(own, history).await;
+            self.state().shown.node_metrics.error = error;
+        }
         let has_keys = recorded.is_ok() && own.snapshot.config.history.hot_keys;
         if is_new || !has_keys {
             let error = if has_keys { self.record_keys(own, history).await } else { None };
             self.state().shown.hot_keys_error = error;
-        }
-        if is_new {
-            let error = self.record_commands(own, history).await;
-            self.state().shown.node_metrics.error = error;
         }
         (recorded, newest, is_new)
     }
@@ -337,7 +343,10 @@ impl Recorder {
         }
         let context = asking(own).await.ok()?;
         let caller = Arc::new(own.caller(Role::Full));
-        record_hot_keys(&context, &caller, history, &self.sources).await.unwrap_or_else(|error| Some(error.to_string()))
+        let totals = self.state().growth.totals.clone();
+        record_hot_keys(&context, &caller, history, &self.sources, (&self.learning, &totals))
+            .await
+            .unwrap_or_else(|error| Some(error.to_string()))
     }
 
     /// Records how often clients used each command, if nodes tell. Returns why a node did not answer.

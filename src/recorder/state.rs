@@ -12,7 +12,7 @@ use std::{
 
 use jiff::Timestamp;
 
-use super::recording::Recording;
+use super::{commands::Counting, recording::Recording};
 use crate::{
     history::Fingerprint,
     query::FindingsAnswer,
@@ -50,7 +50,7 @@ pub(super) struct State {
     seen: Option<(i64, Instant)>,
     survey: Survey,
     /// The requests that nodes have counted since they were asked before.
-    pub(super) growth: super::commands::Counting,
+    pub(super) growth: Counting,
     /// What is unusual now, for the metrics.
     pub(super) findings: Option<Arc<FindingsAnswer>>,
     /// There is a new window, and we have not looked for findings since.

@@ -78,7 +78,7 @@ pub(super) struct Line {
 }
 
 impl Recording {
-    /// BullMQ, ioredis, redis-py and boto3 on three nodes with one range. Windows of 5 s, one of 16 writes is sampled. n2 leads.
+    /// `BullMQ`, ioredis, redis-py and boto3 on three nodes with one range. Windows of 5 s, one of 16 writes is sampled. n2 leads.
     pub(crate) fn apps() -> &'static Self {
         static APPS: LazyLock<Recording> = LazyLock::new(|| Recording::read("apps"));
         &APPS

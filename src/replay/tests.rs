@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::{Recording, Replay, Scenario};
+use crate::matrix::to_f64;
 
 /// So many windows tell the findings what is usual.
 const USUAL: i64 = 8;
@@ -28,6 +29,18 @@ fn a_node_that_hides_its_metrics_is_missing_from_the_commands() {
     replay.hide_metrics("n3");
     replay.play_until(scenario.from_unix_ms + 5 * apps.step_ms());
     assert_eq!(replay.get("commands")["missing_nodes"], serde_json::json!(["n3"]));
+}
+
+#[test]
+fn the_rates_of_hot_keys_are_those_that_their_clients_have_counted() {
+    let apps = Recording::apps();
+    for scenario in ["limiter", "lock", "flood"].map(|name| apps.scenario(name)) {
+        let replay = Replay::of(apps, &scenario.name, 2);
+        for clients in &scenario.clients {
+            let rate = replay.rate(&clients.keys, &apps.during(scenario));
+            assert!((rate / clients.rate - 1.0).abs() < 0.25, "{rate}/s instead of {clients:?}");
+        }
+    }
 }
 
 /// Prints each scenario, and returns those whose first warning at their end names them.
@@ -59,11 +72,16 @@ fn play_all(recording: &'static Recording) -> Vec<&'static str> {
             println!("    {when}: {}", warning["summary"].as_str().unwrap());
         }
     }
+    for row in replay.get("matrix?by=pattern")["rows"].as_array().unwrap() {
+        let values: Vec<_> = row["values"].as_array().unwrap().iter().map(|count| count.as_f64().unwrap()).collect();
+        let seconds: f64 = values.iter().map(|_| to_f64(recording.step_ms().unsigned_abs()) / 1000.0).sum();
+        println!("{:7.1}/s  {}", values.iter().sum::<f64>() / seconds, row["name"].as_str().unwrap());
+    }
     named
 }
 
 #[test]
-#[ignore = "takes a minute; run it with `make replay`"]
+#[ignore = "takes minutes; run it with `make replay`"]
 fn all_of_the_applications() {
     let named = play_all(Recording::apps());
     for scenario in ["limiter", "batches", "plain", "flood", "noscript"] {
@@ -72,7 +90,7 @@ fn all_of_the_applications() {
 }
 
 #[test]
-#[ignore = "takes a minute; run it with `make replay`"]
+#[ignore = "takes minutes; run it with `make replay`"]
 fn all_of_the_drill() {
     /// The others only read, and nodes don't tell which key is read.
     const WRITES: usize = 13;

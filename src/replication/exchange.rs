@@ -118,11 +118,12 @@ impl Copying {
         end: Instant,
     ) -> Result<(), Obstacle> {
         let theirs: Inventory = other.get(own, (HISTORY_PATH, &format!("{ALL}=1"))).await?;
-        share_notes(own, history, other, false).await?;
+        // A daemon with a full disk takes no notes, and its columns are needed all the more.
+        self.obstacle = share_notes(own, history, other, false).await.err().map(Obstacle::from);
         let groups = history.run(|store| store.inventory()).await?.differences(&theirs, merged);
         let oldest = history.run(move |store| store.copy_facts(&theirs).map(|()| store.copied_from_ms())).await?;
         let limits = &own.snapshot.config.history;
-        let has_keys = |group: &Group| group.counted == Counted::Keys;
+        let has_keys = |group: &Group| Counted::OF_KEYS.contains(&group.counted);
         for (group, fingerprint) in groups.into_iter().filter(|(group, _)| limits.hot_keys || !has_keys(group)) {
             if group.end_ms() < oldest {
                 self.obstacle =
@@ -152,12 +153,13 @@ impl Copying {
     }
 }
 
-/// Copies the newest hot keys, which only one daemon asks the nodes for.
+/// Copies the newest hot keys and patterns, which only one daemon asks the nodes for.
 pub(crate) async fn copy_hot_keys(own: &Own, history: &Arc<History>, first: &Other) -> Result<(), Obstacle> {
     let Some(step_ms) = history.run(|store| store.step_ms(Counted::Writes)).await? else { return Ok(()) };
     let now_ms = own.snapshot.clock().now_ms();
     // The last window of a group is copied when the next one has begun.
-    let mut groups = [now_ms - 2 * step_ms, now_ms].map(|end| Group::of(Counted::Keys, end, step_ms)).to_vec();
+    let newest = |counted| [now_ms - 2 * step_ms, now_ms].map(|end| Group::of(counted, end, step_ms));
+    let mut groups = Counted::OF_KEYS.map(newest).concat();
     groups.dedup();
     for group in groups {
         take_over(own, history, first, group).await?;
@@ -178,6 +180,10 @@ async fn take_over(own: &Own, history: &Arc<History>, other: &Other, group: Grou
         .await
         .map_err(|_| Obstacle::Memory)?;
     let copied: Copied = serde_json::from_slice(&json).map_err(|_| NotTold::Unreadable)?;
-    let members = Members { nodes: snapshot.each_once(), clock: snapshot.clock() };
+    let members = Members {
+        nodes: snapshot.each_once(),
+        clock: snapshot.clock(),
+        tell_metrics: snapshot.additions.node_metrics_url.is_some(),
+    };
     Ok(history.run(move |store| store.take_over(group, copied, &members)).await?)
 }

@@ -55,6 +55,11 @@ pub(crate) enum Subject {
         key: Vec<u8>,
         name: String,
     },
+    /// The user keys that match a pattern, without those that are hot.
+    Pattern {
+        pattern: String,
+        name: String,
+    },
 }
 
 words! {
@@ -72,6 +77,8 @@ words! {
         Ranges = "ranges",
         /// A user key.
         Key = "key",
+        /// A key pattern.
+        Pattern = "pattern",
     }
 }
 
@@ -84,6 +91,7 @@ impl Subject {
             Self::Table { .. } => SubjectKind::Table,
             Self::Ranges { .. } => SubjectKind::Ranges,
             Self::Key { .. } => SubjectKind::Key,
+            Self::Pattern { .. } => SubjectKind::Pattern,
         }
     }
 
@@ -95,7 +103,8 @@ impl Subject {
             | Self::Command(Command { name, .. })
             | Self::Table { table: name }
             | Self::Ranges { name, .. }
-            | Self::Key { name, .. } => Some(name),
+            | Self::Key { name, .. }
+            | Self::Pattern { name, .. } => Some(name),
         }
     }
 }
@@ -103,7 +112,7 @@ impl Subject {
 impl SubjectKind {
     /// Whether only the role `full` may see such subjects.
     pub(crate) fn has_user_keys(self) -> bool {
-        self == Self::Key
+        matches!(self, Self::Key | Self::Pattern)
     }
 }
 

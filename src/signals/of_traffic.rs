@@ -53,6 +53,15 @@ impl Traffic {
         self.of_rows(Measure::WriteRequests, wanted.rows, subject, |column| totals[column] == 0)
     }
 
+    /// The signals of the rows that are patterns. All sampled keys are in them, so no count means no traffic.
+    pub(crate) fn of_patterns(&self, wanted: &Selection) -> Signals {
+        let subject = |meta: &RowMeta| {
+            let pattern = meta.bucket_id.strip_prefix(elastickv::PATTERN_ROW)?.to_owned();
+            Some(Subject::Pattern { pattern, name: meta.place().text() })
+        };
+        self.of_rows(Measure::WriteRequests, wanted.rows, subject, |_| true)
+    }
+
     /// The `limit` busiest rows that have a subject. `has_all_rows` says of a column whether no count there means no traffic.
     fn of_rows(
         &self,

@@ -48,7 +48,7 @@ const SCHEMA: &str = "message signals {
 /// Writes the file unless it has all that the history has. Returns whether it did.
 pub(super) fn export_day(client: &Client, folder: &Path, day: i64) -> Result<bool> {
     let path = folder.join("signals").join(format!("{}.parquet", date(day)));
-    let before = File::open(&path).ok().and_then(|file| Day::read(file).ok()).unwrap_or_default();
+    let before = Day::at(&path).unwrap_or_default();
     // Without `node_metrics.url`, there is not even a folder.
     if before.is_complete || ask(client, (day, DAY_MS), "subject=cluster&measure=requests")?.is_empty() {
         return Ok(false);

@@ -95,14 +95,16 @@ fn any_additions() -> impl Strategy<Value = Additions> {
     let node_metrics = vec!["http://127.0.0.1:9090/metrics", "https://[::1]/a/b", "http://{host}/m"];
     let node_metrics = prop::sample::select(node_metrics).prop_map(|text| address::parse_metrics_url(text).unwrap());
     let record = prop::sample::select(vec![Record::Auto, Record::Always]);
-    let all = (any::<bool>(), public, prop::option::of(node_metrics), record);
-    all.prop_map(|(metrics_user_keys, public_url, node_metrics_url, record)| Additions {
+    let all =
+        (any::<bool>(), public, prop::option::of(node_metrics), record, prop::collection::vec("[a-z]{1,3}:[*]", 0..3));
+    all.prop_map(|(metrics_user_keys, public_url, node_metrics_url, record, patterns)| Additions {
         local_name: String::new(),
         metrics_user_keys,
         public_url,
         node_metrics_url,
         node_metrics_token_file: None,
         record,
+        patterns,
     })
 }
 

@@ -92,6 +92,7 @@ fn cost_and_health_are_recorded_and_saved() {
 /// A daemon with the history of a version that has recorded keys and commands, but not their cost.
 fn with_earlier_history(folder: &Path, more: &str) -> DaemonProcess {
     fs::copy("tests/fixtures/released/2082c16/history.db", folder.join("history.db")).unwrap();
+    make_older(&rusqlite::Connection::open(folder.join("history.db")).unwrap());
     let history = format!("history.dir = '{}'\nhistory.keep = '10years'\n", folder.display());
     DaemonProcess::start(&format!("fanout.peers = ['127.0.0.1:1']\n{history}{more}"))
 }
@@ -136,4 +137,24 @@ fn the_file_of_a_day_has_null_for_what_is_not_known() {
     assert!(values("requests").iter().any(|value| matches!(value, Field::Double(rate) if *rate > 1.0)));
     assert_eq!(values("time_spent").iter().map(|value| **value == Field::Null).min(), Some(true));
     assert!(export(&daemon, &days, &["--from", &from, "--to", &to]).1.starts_with("nothing to do"));
+}
+
+/// Moves all columns ten days back. A day is exported only when no node can remember it.
+fn make_older(db: &rusqlite::Connection) {
+    const SHIFT_MS: i64 = 10 * 24 * 3_600_000;
+    let mut parts = db.prepare("SELECT id, columns, CAST(notes AS BLOB), ranges, marks, counts FROM part").unwrap();
+    let parts = parts.query_map([], |part| {
+        let mut runs: Vec<(i64, usize, Vec<u32>)> = serde_json::from_str(&part.get::<_, String>(1)?).unwrap();
+        for run in &mut runs {
+            run.0 -= SHIFT_MS;
+        }
+        let columns = serde_json::to_string(&runs).unwrap();
+        let others: Vec<u8> = (2..6).flat_map(|field| part.get::<_, Vec<u8>>(field).unwrap()).collect();
+        Ok((part.get::<_, i64>(0)?, crc32fast::hash(&[columns.as_bytes(), &others].concat()), columns))
+    });
+    for (id, crc, columns) in parts.unwrap().map(Result::unwrap).collect::<Vec<_>>() {
+        let update =
+            "UPDATE part SET first_ms = first_ms - ?4, last_ms = last_ms - ?4, crc = ?2, columns = ?3 WHERE id = ?1";
+        db.execute(update, (id, crc, columns, SHIFT_MS)).unwrap();
+    }
 }
