@@ -29,7 +29,7 @@ fn the_keys_are_grouped_by_table_and_unique() {
         ["server", "local", "fanout", "membership", "node_metrics", "merge", "history", "auth", "tls", "log"]
     );
     let names: std::collections::BTreeSet<_> = KEYS.iter().map(|key| key.name).collect();
-    assert_eq!(names.len(), 35);
+    assert_eq!(names.len(), 36);
 }
 
 #[test]

@@ -45,7 +45,8 @@ pub(crate) struct Requested {
     pub(crate) kind: Kind,
     /// A script that writes several keys is divided among them, so this can be 0.
     pub(crate) requests: u64,
-    /// How many more attempts nodes made, because writes collided. 0 unless the key is hot, and it is clear.
+    /// How many more writes than requests the key had: because writes to a hot key collided, or because it is one of several
+    /// keys that a script writes. 0 unless that is clear.
     pub(crate) repeated: u64,
 }
 
@@ -70,10 +71,11 @@ pub(crate) fn estimate(loads: &BTreeMap<&[u8], &Load>, sample_rate: u64, totals:
     let rest = totals.map_or(0.0, |totals| fit(&mut guesses, totals, sample_rate));
     let (all, mut keys, mut sum) = (attempts.iter().sum::<f64>(), Vec::new(), 0.0);
     for ((pool, guess), attempts) in pools.iter().zip(&guesses).zip(attempts) {
-        let may_repeat = !structures.contains(pool.siblings) && pool.collides(attempts, all);
-        let repeated = if may_repeat { attempts - guess.count } else { 0.0 };
-        let repeated = if repeated > 2.0 * guess.variance.sqrt() { whole(repeated) } else { 0 };
+        let extra = attempts - guess.count;
+        let is_clear = pool.collides(attempts, all) && extra > 2.0 * guess.variance.sqrt();
+        let extra = if is_clear || structures.contains(pool.siblings) { extra } else { 0.0 };
         for (key, writes) in &pool.keys {
+            let repeated = whole(extra * writes / pool.load.telling());
             // Subtracting rounded sums loses no request.
             let before = whole(sum);
             sum += guess.count * writes / pool.load.telling();
