@@ -168,7 +168,7 @@ impl Pool<'_> {
         let is_created = value <= 1.5 * attempts + (attempts * sample_rate).sqrt();
         let is_lock = self.is_hot && is_set && is_created && attempts > 2.0 * sample_rate;
         let is_scripted = fences > 0.0 && heads == 0.0;
-        Guess { is_lock, is_scripted, ..self.with_noise(Target::redis(Kind::String), attempts, sample_rate) }
+        Guess { is_scripted, is_lock, ..self.with_noise(Target::redis(Kind::String), attempts, sample_rate) }
     }
 
     fn with_noise(&self, target: Option<Target>, count: f64, sample_rate: f64) -> Guess {

@@ -97,7 +97,9 @@ fn share_scripts(groups: Vec<Group<'_>>, any: Bounds, sample_rate: f64) {
     let unexplained = left(0.0);
     if unexplained > any.most {
         let pressure = pressure_for(any.most, left);
-        groups.into_iter().for_each(|group| group.shrink(pressure));
+        for group in groups {
+            group.shrink(pressure);
+        }
     } else {
         let mut rewritten: Vec<_> = groups.into_iter().flat_map(|group| group.guesses).collect();
         rewritten.retain(|guess| guess.is_rewritten);

@@ -171,7 +171,9 @@ fn owners(lists: &[(RowName, Vec<NodeKeys>)]) -> HashMap<Cow<'_, [u8]>, Owner> {
             }
         }
     }
-    owners.values_mut().for_each(|owner| owner.rows.sort_by(|a, b| b.cmp(a)));
+    for owner in owners.values_mut() {
+        owner.rows.sort_by(|a, b| b.cmp(a));
+    }
     owners
 }
 

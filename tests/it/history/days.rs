@@ -128,7 +128,7 @@ fn a_day_with_a_gap_is_written_again_when_the_history_has_more_and_idle_windows_
     let noon = (jiff::Timestamp::now().as_millisecond().div_euclid(DAY_MS) - 3) * DAY_MS + DAY_MS / 2;
     let (node, days) = (Node::start("n1"), folder.path().join("days"));
     let add = |seconds: std::ops::Range<i64>, writes| {
-        seconds.for_each(|nth| node.add(noon + nth * 1000, &[count("a", writes)]))
+        seconds.for_each(|nth| node.add(noon + nth * 1000, &[count("a", writes)]));
     };
     add(1..4, 7);
     add(4..6, 0);
