@@ -214,7 +214,7 @@ impl Context {
         let peers = join_all(peers.into_iter().map(OptionFuture::from)).await;
         identify::wait_for_returned(unidentified, self.deadline).await;
         let doubts = twins::doubts(&*question, local.iter().chain(peers.iter().flatten()), began);
-        let alike = doubts.iter().filter(|doubt| doubt.likeness != Likeness::Unknown);
+        let alike = doubts.iter().filter(|doubt| doubt.needs_ids());
         let alike: Vec<_> = alike.flat_map(|Doubt { first, second, .. }| [first, second]).cloned().collect();
         identify::ask_again(for_ids, &alike, began).await;
         let mut answers = Answers::of(snapshot, local, &roles, peers);

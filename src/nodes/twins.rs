@@ -68,11 +68,21 @@ pub(super) fn doubts<'a, Q: Question>(
 }
 
 impl Doubt {
+    /// Whether asking for the ids again can tell more.
+    pub(super) fn needs_ids(&self) -> bool {
+        let id = self.first.id();
+        self.likeness != Likeness::Unknown && (id.is_none() || id != self.second.id())
+    }
+
     /// Equal counts outweigh ids from before this request: the address may have gone to the other node since.
     fn is_settled_by_ids(&self, began: Instant) -> bool {
         let nodes = [&self.first, &self.second];
         let [Some(first), Some(second)] = nodes.map(|node| node.id()) else { return false };
-        if self.likeness != Likeness::Equal || first == second {
+        // An id can come at any moment, also just after the duplicates were taken out of the list.
+        if first == second {
+            return false;
+        }
+        if self.likeness != Likeness::Equal {
             return true;
         }
         let is_sure = |node: &&Arc<Node>| {

@@ -79,9 +79,8 @@ pub(super) struct Listed {
     pub(super) rows: Option<usize>,
     pub(super) columns: Option<usize>,
     pub(super) generated_at: Option<String>,
-    /// Nodes that fail to tell their id and have no windows get this.
-    #[serde(rename = "may_be_duplicate")]
-    _may_be_duplicate: Option<bool>,
+    /// Nodes that fail to tell their id get this, if they have no windows or those of another node.
+    pub(super) may_be_duplicate: Option<bool>,
 }
 
 #[derive(Debug, Deserialize)]

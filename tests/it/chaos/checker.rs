@@ -184,7 +184,9 @@ impl Checker {
         // can be larger than a small `fanout.body_cap`.
         let is_cut = reason == "decode" && ["ended early", "closed within"].iter().any(|cut| says(listed, cut));
         let is_possible = node.is_some_and(|node| self.call_log.may_fail_with(node, reason, case.since()));
-        if is_about_an_answer && !is_cut && !is_possible {
+        // Simulated nodes can end their windows at the same moments, and then only their ids tell them apart.
+        let is_twin = listed.may_be_duplicate == Some(true) && says(listed, "may be the same node");
+        if is_about_an_answer && !is_cut && !is_twin && !is_possible {
             return Err(format!("reason {reason}, but the node sent no such answer"));
         }
         Ok(())
