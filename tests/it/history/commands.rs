@@ -56,7 +56,8 @@ fn the_commands_of_clients_are_recorded_and_saved() {
     wait_for_columns(&daemon, 20);
     let answer = task::block_on(eventually("recorded commands", async || {
         let answer = daemon.get(COMMANDS_PATH);
-        (answer.status == 200).then(|| answer.json())
+        // The first window can be without a request.
+        (answer.status == 200).then(|| answer.json()).filter(|answer| answer["commands"][0].is_object())
     }));
     assert_eq!(answer["nodes"], Value::from(vec!["n1"]));
     assert_eq!(answer["commands"][0]["command"], "SET");
