@@ -54,9 +54,10 @@ fn a_file_that_a_service_runs_without_is_not_shown_as_in_use() {
 
 #[test]
 fn status_names_the_host_and_the_key_that_differ() {
+    // Both daemons need the same port. On 127.0.0.1, a connection of another test may have it.
     let nodes = [1, 2].map(|host| {
         let matrix = ok_json(keyviz_fanout::matrix::encode(&sample(host)));
-        Stub::on_listener(TcpListener::bind(format!("127.0.0.{host}:0")).unwrap(), &format!("n{host}"), matrix)
+        Stub::on_listener(TcpListener::bind(format!("127.0.61.{host}:0")).unwrap(), &format!("n{host}"), matrix)
     });
     let [a, b] = nodes.each_ref().map(Stub::name);
     let start = |listen: &str, text: &str| {
@@ -65,8 +66,8 @@ fn status_names_the_host_and_the_key_that_differ() {
         fs::write(&file, config_text(text).replace("127.0.0.1:0", listen)).unwrap();
         DaemonProcess::with_file(folder, &file)
     };
-    let other = start("127.0.0.2:0", &format!("fanout.peers = ['http://{b}', '{a}']\nfanout.timeout = '20000ms'"));
-    let listen = format!("127.0.0.1:{}", other.address.port());
+    let other = start("127.0.61.2:0", &format!("fanout.peers = ['http://{b}', '{a}']\nfanout.timeout = '20000ms'"));
+    let listen = format!("127.0.61.1:{}", other.address.port());
     let text = format!("fanout.peers = ['{a}', '{b}']\nfanout.timeout = '20s'");
     let own = start(&listen, &text);
     let hash = |daemon: &DaemonProcess| {
