@@ -7,14 +7,14 @@ import schemathesis
 def before_call(context, case, kwargs):
     """Sorts the bounds of a time range: the daemon refuses a range that ends before it starts. Names a route if no row is
     named, because hot keys need one of both. Leaves out `node`: the daemon refuses names
-    that no node has. Asks for keys only with writes. Notes are about now: the daemon refuses times in the future, and those
-    from before its history."""
+    that no node has. Asks for keys and patterns only with writes. Notes are about now: the daemon refuses times in the
+    future, and those from before its history."""
     if case.path.endswith("/notes") and isinstance(case.body, dict) and type(case.body.get("unix_ms")) is int:
         if -(2**63) <= case.body["unix_ms"] < 2**63:
             del case.body["unix_ms"]
     query = case.query or {}
     query.pop("node", None)
-    if query.get("by") == "key":
+    if query.get("by") in ("key", "pattern"):
         query["series"] = "writes"
     if case.path.endswith("/hotkeys") and not query.get("bucket_id") and query.get("route_id") in (None, ""):
         query["route_id"] = 1
