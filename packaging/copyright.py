@@ -20,6 +20,7 @@ COMMON = {"Apache-2.0": "Apache-2.0", "CC0-1.0": "CC0-1.0"}
 TEXTS = {
     "MIT": "Permission is hereby granted, free of charge",
     "MIT-0": "Permission is hereby granted, free of charge",
+    "BSD-2-Clause": "Redistribution and use in source and binary forms",
     "BSD-3-Clause": "Redistribution and use in source and binary forms",
     "ISC": "Permission to use, copy, modify, and",
     "Unicode-3.0": "NOTICE TO USER",
@@ -108,7 +109,9 @@ def licence_text(name, packages):
         if name in licence(package)[1]:
             for text in licence_texts(package):
                 start = text.find(TEXTS[name])
-                if start >= 0 and "Apache License" not in text:
+                # Both BSD licences begin with the same words, and a crate can have both.
+                is_other = name.startswith("BSD") and ("endorse" in text) != (name == "BSD-3-Clause")
+                if start >= 0 and "Apache License" not in text and not is_other:
                     return text[start:]
     sys.exit(f"copyright: no package contains the text of the licence {name}")
 

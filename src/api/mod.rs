@@ -1,5 +1,6 @@
 //! The HTTP API and the web page, as a tide app. [`app`] serves them alone, [`mount`] adds them to a node's own app.
 
+mod compression;
 mod error;
 mod export;
 mod hosts;
@@ -37,6 +38,7 @@ use crate::{
     report::REPORT_PATH,
     signals::Selection,
 };
+use compression::Compression;
 use error::{ApiError, ErrorCode, json};
 
 /// Path of the web page.
@@ -121,7 +123,7 @@ pub fn mount<S: Clone + Send + Sync + 'static>(node: &mut Server<S>, service: Ar
 /// The app with all paths.
 pub fn app(service: Arc<Service>) -> Server<Arc<Service>> {
     let mut app = Server::with_state(service);
-    app.with(ApiMiddleware);
+    app.with(ApiMiddleware::default());
     app.at(MATRIX_PATH).get(|request| answer_caller(request, questions::matrix));
     app.at(CELL_PATH).get(|request| answer_caller(request, questions::cell));
     app.at(COMPARE_PATH).get(|request| answer_caller(request, questions::compare));
@@ -271,8 +273,11 @@ fn guard(request: &Request<State>) -> Result<Option<Guard>, ApiError> {
     Ok(guard)
 }
 
-/// Decides which configuration a request uses, refuses wrong hosts and methods, adds headers, and counts the answer.
-struct ApiMiddleware;
+/// Decides which configuration a request uses, refuses wrong hosts and methods, compresses, adds headers, and counts the answer.
+#[derive(Default)]
+struct ApiMiddleware {
+    compression: Compression,
+}
 
 #[tide::utils::async_trait]
 impl Middleware<State> for ApiMiddleware {
@@ -289,7 +294,7 @@ impl Middleware<State> for ApiMiddleware {
         let not_found = prefix::not_found(&request);
         let mut response = match refusal(&request, allowed, &active).await {
             Some(error) => error.into_response(),
-            None => with_message(next.run(request).await, not_found),
+            None => with_message(self.compression.answer(route, request, next).await, not_found),
         };
         if response.status() == StatusCode::MethodNotAllowed {
             response.insert_header("Allow", allowed);

@@ -12,11 +12,12 @@ use tide::{
     Body, Request, Response, StatusCode,
     http::{
         conditional::{ETag, IfNoneMatch},
-        content::{AcceptEncoding, Encoding},
+        content::Encoding,
     },
 };
 
 use super::{State, error::ApiError};
+use crate::http::accepted;
 
 /// What `build.rs` made from `web/dist`: one folder for each encoding, such as `br`.
 static FILES: Dir<'_> = include_dir!("$OUT_DIR/page");
@@ -58,10 +59,8 @@ fn file(request: &Request<State>, path: &str, caching: &str) -> Result<Response,
 
 /// The file at `path` in the encoding that `request` prefers.
 fn representation(request: &Request<State>, path: &str) -> Option<(Encoding, &'static File<'static>)> {
-    let accepted = AcceptEncoding::from_headers(request).ok().flatten();
     let weight = |encoding: Encoding| {
-        let named = accepted.iter().flatten().filter(|proposal| **proposal == encoding);
-        let weight = named.map(|proposal| proposal.weight().unwrap_or(1.0)).fold(0.0, f32::max);
+        let weight = accepted(request.as_ref(), &encoding.to_string()).unwrap_or_default();
         // If the browser accepts none of our encodings, it gets the file without encoding.
         if encoding == Encoding::Identity { weight.max(f32::MIN_POSITIVE) } else { weight }
     };

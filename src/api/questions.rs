@@ -3,12 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
-use tide::{Body, Request, Response, StatusCode};
+use tide::{Request, Response, StatusCode};
 
 use super::{
-    RESPONDED_HEADER, State, access, answer,
+    RESPONDED_HEADER, State, access, answer, compression,
     error::{ApiError, ErrorCode, json},
 };
 use crate::{
@@ -354,6 +353,5 @@ pub(super) fn serialized(answer: &impl Serialize) -> Response {
 
 /// The JSON is sent in these parts.
 fn in_parts(parts: Vec<Bytes>) -> Response {
-    let length = parts.iter().map(Bytes::len).sum();
-    json(StatusCode::Ok, Body::from_reader(stream::iter(parts).map(Ok).into_async_read(), Some(length)))
+    json(StatusCode::Ok, compression::in_parts(parts))
 }

@@ -8,6 +8,7 @@ use std::{
 };
 
 use async_std::{future::timeout, task};
+use bytesize::ByteSize;
 use crossterm::terminal::is_raw_mode_enabled;
 use futures_util::AsyncReadExt;
 use log::Level;
@@ -30,13 +31,19 @@ use super::{
 use crate::{
     config::{Access, Config, ETC, FoundBy, OpenError, beside, discover, read_config, read_named, readable_part},
     daemon::control::{self, Command},
-    http::{CertificateName, ConnectTimeout, HyperClient, Trust, is_certificate_for, names_in_certificate},
+    http::{
+        CertificateName, ConnectTimeout, HyperClient, Trust, accept_compressed, is_certificate_for,
+        names_in_certificate, unpacked,
+    },
     nodes::{FanoutBlock, interface_addresses},
     session::Role,
 };
 
 /// An answer can take so many times `fanout.timeout`: for findings, the daemon asks its nodes several times in a row.
 const ROUNDS: u32 = 10;
+
+/// No answer is larger than the daemon's `fanout.memory_budget`. This is eight times its default, for daemons of other hosts.
+const LARGEST: u64 = 2 << 30;
 
 /// A daemon, and what is sent to it.
 pub(super) struct Client {
@@ -47,6 +54,8 @@ pub(super) struct Client {
     session: Session,
     timeout: Duration,
     connect_timeout: ConnectTimeout,
+    /// Most bytes of an answer that is read into memory.
+    largest: u64,
 }
 
 impl Client {
@@ -84,7 +93,8 @@ impl Client {
         let timeout = fanout.map_or(Duration::ZERO, |fanout| ROUNDS * fanout.timeout).max(Duration::from_mins(1));
         let connect_timeout = fanout.map_or(Duration::ZERO, |fanout| fanout.connect_timeout);
         let connect_timeout = ConnectTimeout(connect_timeout.max(ConnectTimeout::default().0));
-        Ok((Self { url, trust, certificate_name, session: Session::default(), timeout, connect_timeout }, file))
+        let (session, largest) = (Session::default(), fanout.map_or(0, |fanout| fanout.memory_budget).max(LARGEST));
+        Ok((Self { url, trust, certificate_name, session, timeout, connect_timeout, largest }, file))
     }
 
     /// Scheme, host and port of the daemon.
@@ -133,9 +143,9 @@ impl Client {
         let mut request = self.request(Method::Get, path);
         request.url_mut().set_query(Some(query));
         wait_for(&self.origin(), async {
-            let mut response = self.in_time(HyperClient.send(request)).await?;
+            let mut response = self.in_time(call(request)).await?;
             if response.status() != StatusCode::Ok {
-                return Err(self.refused(response.status(), &self.in_time(response.body_bytes()).await?));
+                return Err(self.refused(response.status(), &self.in_time(self.body(&mut response)).await?));
             }
             let mut piece = vec![0; 256 << 10];
             loop {
@@ -173,11 +183,21 @@ impl Client {
     /// Sends a request. Returns the answer and its body.
     pub(super) fn send(&self, request: Request) -> Result<(Response, Vec<u8>)> {
         let answer = async {
-            let mut response = HyperClient.send(request).await?;
-            let body = response.body_bytes().await?;
+            let mut response = call(request).await?;
+            let body = self.body(&mut response).await?;
             Ok::<_, surf::Error>((response, body))
         };
         wait_for(&self.origin(), self.in_time(answer))
+    }
+
+    /// A few compressed megabytes can unpack to more than fits into memory.
+    async fn body(&self, response: &mut Response) -> io::Result<Vec<u8>> {
+        let mut body = Vec::new();
+        if response.take_body().take(self.largest + 1).read_to_end(&mut body).await? as u64 > self.largest {
+            let largest = ByteSize(self.largest);
+            return Err(io::Error::other(format!("the answer is larger than {largest}; ask for a shorter time")));
+        }
+        Ok(body)
     }
 
     /// Turns an error of the daemon into a message.
@@ -194,6 +214,11 @@ impl Client {
         let redactor = self.session.credentials.redactor();
         failed(lines.iter().map(|line| redactor.clean(line)).collect::<Vec<_>>().join("\n"))
     }
+}
+
+async fn call(mut request: Request) -> surf::Result<Response> {
+    accept_compressed(&mut request);
+    HyperClient.send(request).await.map(unpacked)
 }
 
 /// The path under which a proxy serves the daemon. People also paste the address of the page, or of a node's admin page.

@@ -36,6 +36,14 @@ pub(crate) struct Access {
     pub(crate) asked_for: Option<AskedFor>,
 }
 
+/// All that an answer depends on besides the configuration and the URL. Callers with equal rights can share one.
+#[derive(PartialEq, Eq, Hash)]
+pub(crate) struct Rights {
+    caller: Caller,
+    has_full_role: bool,
+    asked_for: Option<AskedFor>,
+}
+
 /// Whether an answer has keys of users.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum UserKeys {
@@ -92,6 +100,11 @@ impl Access {
         let caller = Caller { guard, ..Caller::default() };
         let access = Self { service, active, sent, caller, asked_for };
         Ok(Self { caller: access.caller_with(Role::ReadOnly)?, ..access })
+    }
+
+    /// If nodes check the session, `caller` has it. Otherwise, only its role matters.
+    pub(crate) fn rights(&self) -> Rights {
+        Rights { caller: self.caller.clone(), has_full_role: self.full_caller().is_ok(), asked_for: self.asked_for }
     }
 
     /// Whether another daemon asks. It asks all nodes itself, and wants only the answer of the local one.

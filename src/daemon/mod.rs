@@ -13,7 +13,7 @@ mod service;
 mod status;
 mod watch;
 
-pub(crate) use access::{Access, Denied, UserKeys};
+pub(crate) use access::{Access, Denied, Rights, UserKeys};
 pub use configuration::Candidate;
 pub(crate) use configuration::{Active, CERTIFICATE, Counts, Trigger, Verdict};
 pub(crate) use drift::SETTINGS_HEADER;

@@ -7,6 +7,7 @@
 mod client;
 mod connection;
 mod convert;
+mod encoding;
 mod pem;
 mod server;
 mod tls;
@@ -18,6 +19,9 @@ pub use futures_rustls::rustls;
 pub use client::{CertificateName, ConnectTimeout, HyperClient, SentStatus, WireError, WireErrorKind};
 pub(crate) use client::{Wire, open};
 pub(crate) use convert::authorize;
+#[cfg(feature = "page")]
+pub(crate) use encoding::accepted;
+pub(crate) use encoding::{Encoding, accept_compressed, unpacked};
 pub(crate) use pem::certificates_alone;
 pub use server::{Connections, ServeOptions, serve};
 pub use tls::{Identity, IdentityError, Trust};

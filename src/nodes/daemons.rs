@@ -10,7 +10,11 @@ use super::{
     node::{Endpoint, Node},
     snapshot::Snapshot,
 };
-use crate::{lookup::literal, words::words};
+use crate::{
+    http::{accept_compressed, unpacked},
+    lookup::literal,
+    words::words,
+};
 
 /// Marks requests between daemons. The daemon that gets one answers for the whole cluster, and never asks another daemon.
 pub(crate) const ASKED_FOR_HEADER: &str = "X-Keyviz-Asked-For";
@@ -89,6 +93,7 @@ impl Snapshot {
         // With this header, it would answer for its own node alone.
         request.remove_header(GUARD_HEADER);
         request.insert_header(ASKED_FOR_HEADER, asked_for.as_str());
-        Some(timeout(within, self.client.http.send(request)).await.ok()?.ok()?.into())
+        accept_compressed(&mut request);
+        Some(unpacked(timeout(within, self.client.http.send(request)).await.ok()?.ok()?.into()))
     }
 }

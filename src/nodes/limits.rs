@@ -204,6 +204,12 @@ impl Limits {
         Arc::new(Permit { limits: Arc::clone(self), second_half: Arc::default(), _turn: None })
     }
 
+    /// So many bytes, if they are free now. For work that can be left out, and so must not wait.
+    pub(crate) fn spare(self: &Arc<Self>, bytes: u64) -> Option<Memory> {
+        let mut memory = self.unlimited().memory();
+        memory.resize(bytes, self.budget()).then_some(memory)
+    }
+
     /// A core for a long computation. More computations than cores gain nothing and need more memory.
     pub(crate) async fn core(&self) -> SemaphoreGuardArc {
         self.cores.acquire_arc().await

@@ -11,6 +11,7 @@ mod cli;
 mod codec;
 mod commands;
 mod compare;
+mod compression;
 mod config;
 mod config_oracle;
 mod config_properties;
