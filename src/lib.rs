@@ -40,6 +40,7 @@
 
 pub mod api;
 pub mod cli;
+mod clients;
 mod compare;
 pub mod config;
 mod counts;
@@ -74,6 +75,8 @@ mod text;
 mod words;
 
 pub use api::{Service, app, mount};
+#[doc(hidden)]
+pub use clients::clients_of_capture;
 pub use config::Config;
 pub use daemon::{Running, start};
 #[expect(deprecated, reason = "programs written against an earlier version use these names")]

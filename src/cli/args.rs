@@ -3,10 +3,10 @@
 
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
-use clap::{ArgGroup, Args, Parser, Subcommand, ValueEnum, ValueHint};
+use clap::{ArgGroup, Args, Parser, Subcommand, ValueEnum, ValueHint, builder::RangedU64ValueParser};
 
 use super::time::Moment;
-use crate::matrix::Series;
+use crate::{clients::Sort, matrix::Series};
 
 /// Cluster-wide key visualizer for elastickv: asks all nodes, merges their answers, and says which nodes are missing.
 #[derive(Debug, Parser)]
@@ -54,6 +54,15 @@ Examples:
 
 Needs a session with the role full, and nodes that run with --keyvizHotKeysEnabled.";
 
+const CLIENTS_EXAMPLES: &str = "\
+Examples:
+  sudo keyviz-fanout clients
+  sudo keyviz-fanout clients 'cache:user:*' --for 30s
+  sudo keyviz-fanout clients dynamodb://orders --sort errors
+  keyviz-fanout clients --read night.pcap --format json
+
+Needs root and tcpdump, unless you give --read. It prints keys, but never a value or a password.";
+
 const NOTE_EXAMPLES: &str = "\
 Examples:
   keyviz-fanout note Deployed 4.2
@@ -89,6 +98,8 @@ pub(super) enum Command {
     Keys(KeysArgs),
     /// Say what is unusual in the traffic, since when, and what helps; exits with 1 if there is a warning
     Findings(FindingsArgs),
+    /// Watch the node on this host for ten seconds, and show who sends which commands for which keys, also reads
+    Clients(ClientsArgs),
     /// Watch live what is unusual, and the hottest key ranges
     Top(TopArgs),
     /// Note what you did, such as a deployment; without a text, list all notes
@@ -205,6 +216,49 @@ pub(super) struct KeysArgs {
     pub(super) to: Option<Moment>,
     #[command(flatten)]
     pub(super) daemon: DaemonArgs,
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = CLIENTS_EXAMPLES)]
+pub(super) struct ClientsArgs {
+    /// Show only requests for this, as findings name it: a key, a pattern with *, dynamodb://TABLE, s3://BUCKET/OBJECT or
+    /// sqs://QUEUE
+    #[arg(value_name = "KEY_OR_PATTERN")]
+    pub(super) key_or_pattern: Option<String>,
+    /// How long to watch, such as 30s; at most 1h
+    #[arg(long = "for", value_name = "TIME", default_value = "10s", value_parser = time_to_watch, conflicts_with = "read")]
+    pub(super) time: Duration,
+    /// What comes first: load (the shares of requests, time waited and bytes together), wait, requests, bytes or errors
+    #[arg(long, value_name = "BY", value_enum, hide_possible_values = true, default_value_t = Sort::Load)]
+    pub(super) sort: Sort,
+    /// How many rows to show
+    #[arg(long, value_name = "N", default_value_t = 15, value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
+    pub(super) rows: usize,
+    /// table: for people; json: one object, for programs
+    #[arg(long, value_name = "FORMAT", value_enum, hide_possible_values = true, default_value_t = ClientsFormat::Table)]
+    pub(super) format: ClientsFormat,
+    /// Read a capture (pcap or pcapng) instead of watching; - is standard input. This needs neither root nor a node
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub(super) read: Option<PathBuf>,
+    /// The process of the node [default: the only one of root that listens on its --adminListen]
+    #[arg(long, value_name = "PID", conflicts_with_all = ["read", "address"])]
+    pub(super) pid: Option<u32>,
+    /// A client port of the node, such as 10.0.0.1:6379; can be repeated [default: those in the node's flags; with --read, all]
+    #[arg(long, value_name = "ADDR")]
+    pub(super) address: Vec<SocketAddr>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum ClientsFormat {
+    Table,
+    Json,
+}
+
+/// A number without a unit is in seconds.
+fn time_to_watch(text: &str) -> Result<Duration, String> {
+    let time = text.parse().map(Duration::from_secs).or_else(|_| humantime::parse_duration(text));
+    let is_sensible = |time: &Duration| !time.is_zero() && *time <= Duration::from_hours(1);
+    time.ok().filter(is_sensible).ok_or_else(|| "write a time such as 30s or 5m, above 0 and up to 1h".to_owned())
 }
 
 #[derive(Debug, Args)]

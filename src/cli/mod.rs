@@ -4,6 +4,7 @@ mod args;
 mod ask;
 pub mod check;
 mod client;
+mod clients;
 mod compare;
 mod days;
 mod draft;
@@ -86,6 +87,7 @@ pub fn main() -> ExitCode {
         Command::Reload(args) => ask::reload(&args, config),
         Command::Status(args) => ask::status(&args, config),
         Command::Keys(args) => keys::keys(&args, config),
+        Command::Clients(args) => clients::clients(&args),
         Command::Top(args) => top::top(&args, config),
         Command::Note(args) => note::note(&args, config),
         Command::Report(args) => report::report(&args, config),

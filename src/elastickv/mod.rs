@@ -20,7 +20,7 @@ mod name;
 mod stored;
 mod totals;
 
-pub(crate) use commands::{Command, Protocol, is_batch, is_passed_on, is_read, is_request, writes};
+pub(crate) use commands::{Command, Protocol, is_batch, is_passed_on, is_read, is_request, waits_for_data, writes};
 pub(crate) use estimate::{Estimate, estimate};
 pub(crate) use health::{Counter, Groups, Health, RaftGroup};
 pub(crate) use load::Load;

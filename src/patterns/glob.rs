@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 /// Whether `pattern` matches the whole `key`. With another pattern as the key, this tells whether it has all keys of that one.
-pub(super) fn matches(pattern: &str, key: &[u8]) -> bool {
+pub(crate) fn matches(pattern: &str, key: &[u8]) -> bool {
     let mut parts = pattern.as_bytes().split(|byte| *byte == b'*');
     let Some(mut rest) = key.strip_prefix(parts.next().unwrap_or_default()) else { return false };
     let Some(last) = parts.next_back() else { return rest.is_empty() };
@@ -15,7 +15,7 @@ pub(super) fn matches(pattern: &str, key: &[u8]) -> bool {
 }
 
 /// Of the `patterns` that match `key`, the one with the most fixed characters.
-pub(super) fn most_specific<'a>(patterns: impl IntoIterator<Item = &'a str>, key: &[u8]) -> Option<&'a str> {
+pub(crate) fn most_specific<'a>(patterns: impl IntoIterator<Item = &'a str>, key: &[u8]) -> Option<&'a str> {
     patterns.into_iter().filter(|pattern| matches(pattern, key)).min_by_key(|pattern| {
         let stars = pattern.matches('*').count();
         (Reverse(pattern.chars().count() - stars), stars, *pattern)

@@ -13,5 +13,17 @@ mod shape;
 mod tests;
 mod tree;
 
+pub(crate) use glob::{matches, most_specific};
 pub(crate) use learner::{Learner, Sampled};
 pub(crate) use picture::Picture;
+
+/// The patterns of keys that were counted exactly, each with its requests. A pattern can be without a `*`.
+pub(crate) fn find<'a>(keys: impl IntoIterator<Item = (&'a [u8], u64)>) -> Vec<String> {
+    let mut shapes = std::collections::BTreeMap::new();
+    for (key, requests) in keys {
+        // A key that comes again and again is a fixed word, as if it were sampled in several windows.
+        let sightings = usize::try_from(requests).unwrap_or(usize::MAX).min(tree::FIXED);
+        *shapes.entry(shape::shape(&crate::elastickv::unwrapped(key))).or_default() += sightings;
+    }
+    tree::patterns(&shapes)
+}

@@ -15,7 +15,7 @@ use super::glob::{covers, push};
 const SEPARATORS: [char; 9] = [':', '/', '|', '#', '=', '{', '}', ',', ';'];
 
 /// A segment is fixed after so many sightings. With fewer, names of users become patterns before their crowd is seen.
-const FIXED: usize = 4;
+pub(super) const FIXED: usize = 4;
 
 /// So many sightings make a `*` of a crowd. A segment with a code such as `en` waits as long, because its crowd may still come.
 const VARYING: usize = 8;

@@ -8,6 +8,10 @@
 mod cell;
 mod chaos;
 mod cli;
+mod clients;
+mod clients_command;
+mod clients_oracle;
+mod clients_properties;
 mod codec;
 mod commands;
 mod compare;

@@ -63,6 +63,31 @@ impl Flags {
         let address = self.0.get("metricsAddress").map_or("localhost:9090", |address| address.trim());
         (!address.is_empty()).then(|| Address::parse("metricsAddress", address)).transpose()
     }
+
+    /// Where clients reach the node. An empty address switches a protocol off.
+    pub(super) fn clients(&self) -> Result<Vec<Address>, String> {
+        let flags = [
+            ("redisAddress", "localhost:6379"),
+            ("dynamoAddress", "localhost:8000"),
+            ("s3Address", ""),
+            ("sqsAddress", ""),
+        ];
+        let texts = flags.map(|(flag, default)| (flag, self.0.get(flag).map_or(default, |text| text.trim())));
+        texts.into_iter().filter(|(_, text)| !text.is_empty()).map(|(flag, text)| Address::parse(flag, text)).collect()
+    }
+
+    /// All addresses of nodes in the flags, with the node's id where it is written next to one. Mistakes are left out.
+    pub(super) fn members(&self) -> Vec<(Option<String>, Address)> {
+        let lists = ["raftBootstrapMembers", "raftJoinMembers", "raftGroupPeers", "raftRedisMap"];
+        let mut members = Vec::new();
+        // An entry is `id=address`, `group=id@address`, `id@address` or `address=address`.
+        for entry in lists.iter().filter_map(|flag| self.get(flag)).flat_map(|list| list.split([',', ';'])) {
+            let parts: Vec<_> = entry.split(['=', '@']).map(str::trim).collect();
+            let id = parts.iter().rfind(|part| !part.contains(':')).map(|id| (*id).to_owned());
+            members.extend(parts.iter().filter_map(|part| Some((id.clone(), Address::parse("", part).ok()?))));
+        }
+        members
+    }
 }
 
 /// An address at which a node listens.

@@ -6,6 +6,7 @@
 mod edit;
 mod flags;
 mod plan;
+pub(super) mod ports;
 mod process;
 mod write;
 

@@ -23,6 +23,10 @@ use crate::text::escape;
 /// Most processes that a message lists.
 const LISTED_MAX: usize = 10;
 
+/// What `init` advises if there is no node.
+pub(super) const WITHOUT_NODE: &str =
+    "On a host without a node, list the nodes in fanout.peers instead: see keyviz-fanout.toml(5).";
+
 /// A process with the arguments of a node.
 pub(super) struct Process {
     pub(super) pid: u32,
@@ -70,7 +74,7 @@ pub(super) fn find(proc: &Path) -> Result<Process, String> {
     nodes.pop().map(|(node, _)| node).ok_or_else(|| {
         format!(
             "no elastickv node was found on this host{}\nStart the node, or name its process with --pid if you know that it is \
-             yours. On a host without a node, list the nodes in fanout.peers instead: see keyviz-fanout.toml(5).",
+             yours. {WITHOUT_NODE}",
             ignored.concat()
         )
     })

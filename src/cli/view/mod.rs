@@ -4,6 +4,7 @@
 //! Names, keys and errors come from the network. So control characters in them are escaped.
 
 mod answer;
+pub(super) mod clients;
 pub(super) mod compare;
 pub mod csv;
 pub mod findings;
