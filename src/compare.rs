@@ -19,15 +19,16 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::{
-    elastickv::{Requests, Scope, is_read},
+    elastickv::{Requests, Scope, is_read, parse_name},
     findings::per_second,
     history::{Answer, Counted, History, HistoryError, Rows, Store, Wanted, is_key},
     matrix::{
-        Cells, Extras, Frame, InvalidQuery, MAX_ROWS, MatrixQuery, Note, RowMeta, Series, Sum, Table, first,
+        Cells, Extras, Frame, InvalidQuery, MAX_ROWS, MatrixQuery, Note, RowMeta, Series, Sum, Table, Unit, first,
         keep_hottest, sum, to_f64,
     },
     node_metrics::Commands,
     nodes::{Answers, Context, FanoutBlock, LATEST_MS, Memory},
+    patterns::{Compared, Picture, at_two_times},
     query::{Coverage, Made, NotReserved, about_history, reserve, who_answers},
     words::words,
 };
@@ -41,6 +42,13 @@ const DAY_MS: i64 = 24 * 3_600_000;
 const MIN_FACTOR: f64 = 1.5;
 /// A change must be at least this part of all traffic.
 const MIN_SHARE: f64 = 0.01;
+/// For [`Whole::chance`]. A few requests more or less are chance, and each can write twelve stored keys.
+const CHANCE: f64 = 100.0;
+/// The same for counts of samples: 3.5 standard deviations of the difference, so that 30 patterns rarely have one by chance.
+const CHANCE_OF_SAMPLES: f64 = 25.0;
+/// A default node looks at one of so many writes, and tells so many stored keys in a window.
+const SAMPLE_RATE: f64 = 16.0;
+const SAMPLED_KEYS: f64 = 64.0;
 /// Most changes of an answer.
 const MAX_CHANGES: usize = 50;
 
@@ -50,6 +58,8 @@ pub(crate) struct ComparisonQuery {
     matrix: MatrixQuery,
     /// How much earlier the other time is.
     shift_ms: i64,
+    /// The rows are key patterns, not ranges.
+    pub(crate) by_pattern: bool,
 }
 
 impl ComparisonQuery {
@@ -60,7 +70,10 @@ impl ComparisonQuery {
         let shift_ms = first(query, "shift_ms").map_or(Ok(DAY_MS), |text| text.parse());
         let shift_ms =
             shift_ms.ok().filter(|shift_ms| *shift_ms > 0).ok_or_else(|| InvalidQuery(message.to_owned()))?;
-        Ok(Self { matrix: MatrixQuery::parse(&format!("by=&{query}"))?, shift_ms })
+        let by_pattern = first(query, "by").as_deref() == Some("pattern");
+        let matrix =
+            if by_pattern { MatrixQuery::parse_by(query)?.0 } else { MatrixQuery::parse(&format!("by=&{query}"))? };
+        Ok(Self { matrix, shift_ms, by_pattern })
     }
 
     /// What to read: now, and before.
@@ -81,6 +94,8 @@ words! {
     pub(crate) enum Subject {
         /// A key of a user.
         Key = "key",
+        /// A key pattern, with its hot keys. Earlier versions can't read this word, so without `by=pattern` these changes have a list of their own.
+        Pattern = "pattern",
         /// A `DynamoDB` table.
         Table = "table",
         /// A key range.
@@ -104,8 +119,8 @@ words! {
     }
 }
 
-/// Something with much more or much less traffic than before. Rates are per second: requests of clients for keys and tables,
-/// otherwise what the series counts.
+/// Something with much more or much less traffic than before. Rates are per second: requests of clients for keys, patterns and
+/// tables, otherwise what the series counts.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Change {
     pub(crate) kind: ChangeKind,
@@ -116,8 +131,13 @@ pub(crate) struct Change {
     pub(crate) bucket_id: Option<String>,
     pub(crate) rate: f64,
     pub(crate) rate_before: f64,
-    /// Whether the smaller rate can be less: the key was not one of the hottest then.
+    /// Whether the smaller rate can be less: the key was not one of the hottest then, or the pattern's keys may be in another row.
     pub(crate) at_most: bool,
+    /// The difference as a part of all traffic. Earlier daemons don't tell.
+    #[serde(default)]
+    pub(crate) share: f64,
+    /// What the rates count. Earlier daemons don't tell.
+    pub(crate) unit: Option<Unit>,
     /// All of this in words.
     pub(crate) summary: String,
 }
@@ -141,12 +161,36 @@ pub(crate) async fn comparison(
         let members = pair.coverage(context, &query, &fanout).each_ref().map(Coverage::members);
         changes.extend(task::spawn_blocking(move || pair.changes_of_tables(series, members)).await);
     }
-    let (pair, [memory, _more_memory]) = read(context, history, &query, series.into()).await?;
-    let mut pair = Pair { coverage: pair.coverage(context, &query, &fanout), fanout, ..pair };
+    let (mut of_patterns, mut picture) = (None, None);
+    if may_see_keys && series == Series::Writes {
+        let (mut pair, memory) = read(context, history, &query, Counted::Patterns).await?;
+        let given = context.snapshot.additions.patterns.clone();
+        (of_patterns, picture) = task::spawn_blocking(move || {
+            let found = pair.certain(|pair| pair.changes_of_patterns(&given));
+            let found = Some(found).filter(|found| pair.is_known() || !found.is_empty());
+            (found, query.by_pattern.then(|| (pair.into_picture(query.matrix.rows), memory)))
+        })
+        .await;
+    }
+    let (pair, [memory, _more_memory]) = match picture {
+        Some(picture) => picture,
+        None => read(context, history, &query, series.into()).await?,
+    };
+    let mut of_patterns = of_patterns.map(|found| without_repeats(found, &changes));
+    // Who asks for patterns knows them.
+    changes.extend(of_patterns.take_if(|_| query.by_pattern).unwrap_or_default());
+    let mut pair = Pair { coverage: pair.coverage(context, &query, &fanout), fanout, of_patterns, ..pair };
     let (_core, another) = (context.snapshot.limits.core().await, context.snapshot.limits.free_core());
     let threads = 1 + usize::from(another.is_some());
     let json = task::spawn_blocking(move || pair.encode(&query.matrix, changes, threads));
     Ok(memory.hold(json.await.into_iter().map(Bytes::from).collect()))
+}
+
+/// A table is also a pattern, and so is a key without siblings.
+fn without_repeats(mut of_patterns: Vec<Change>, others: &[Change]) -> Vec<Change> {
+    let named: HashSet<_> = others.iter().map(|change| parse_name(&change.name)).collect();
+    of_patterns.retain(|change| !named.contains(&parse_name(&change.name)));
+    arranged(of_patterns)
 }
 
 async fn read(
@@ -158,7 +202,12 @@ async fn read(
     let [now, before] = query.wanted(counted, context.snapshot.clock().now_ms());
     // Each node has many rows of commands, most of them with few requests.
     let most = if counted == Counted::Commands { usize::MAX } else { MAX_ROWS };
-    let (_, rows_before) = history.run(move |store| store.size(&before, most)).await?;
+    let (_, mut rows_before) = history.run(move |store| store.size(&before, most)).await?;
+    if counted == Counted::Patterns {
+        // With room for all, no pattern is added to the rest at one time only.
+        let (_, rows) = history.run(move |store| store.size(&now, most)).await?;
+        rows_before = 2 * rows.max(rows_before) + 1;
+    }
     // Both times get the rows of either.
     let (memory, rows) = reserve(context, history, now, (0, rows_before), most, 4).await?;
     let (more_memory, rows_before) = reserve(context, history, before, (0, rows), most, 4).await?;
@@ -196,6 +245,7 @@ fn answers(store: &mut Store, [now, before]: [Wanted; 2], limit: usize) -> Resul
 /// Two tables of the same series: now, and before. Their columns are equally wide.
 struct Pair {
     answers: [Answer; 2],
+    counted: Counted,
     step_ms: i64,
     /// A whole number of columns.
     shift_ms: i64,
@@ -208,6 +258,8 @@ struct Pair {
     coverage: [Coverage; 2],
     /// The nodes that answer now.
     fanout: FanoutBlock,
+    /// For the answer. `None` if the patterns are not known at both times, or if the caller may not see them.
+    of_patterns: Option<Vec<Change>>,
 }
 
 /// Places in both tables.
@@ -268,10 +320,40 @@ impl Pair {
             }
         }
         let (coverage, fanout) = (Default::default(), Answers::<()>::nobody().into_block());
-        let mut pair =
-            Self { step_ms, shift_ms, rows, columns: Columns::default(), with_whole, answers, coverage, fanout };
+        let (none, of_patterns) = (Columns::default(), None);
+        let mut pair = Self {
+            counted,
+            step_ms,
+            shift_ms,
+            rows,
+            columns: none,
+            with_whole,
+            answers,
+            coverage,
+            fanout,
+            of_patterns,
+        };
         pair.compare(columns);
         pair
+    }
+
+    /// The same patterns in at most `limit` rows, which are the same at both times.
+    fn into_picture(mut self, limit: usize) -> Self {
+        let tables = self.answers.iter().map(|answer| &answer.table);
+        let rows =
+            tables.flat_map(|table| table.rows.iter().enumerate().map(move |(row, meta)| (meta, table.counts(row))));
+        let sums: Vec<_> = rows.map(|(meta, counts)| (Arc::clone(meta), sum(counts.iter().copied()))).collect();
+        let picture = Picture::new(&sums, limit);
+        for Answer { table, .. } in &mut self.answers {
+            picture.rename(table);
+            *table = with_step(table, self.step_ms);
+        }
+        Self::new(self.answers, self.counted, self.shift_ms)
+    }
+
+    /// What keys and patterns count. Requests are compared with estimates only as estimates.
+    fn unit_of_keys(&self) -> Unit {
+        Unit::of_requests(self.answers.iter().all(|answer| Unit::of_keys(&answer.measured) == Unit::Requests))
     }
 
     /// Compares these columns from now on. Returns those before.
@@ -285,14 +367,14 @@ impl Pair {
     }
 
     /// The changes that `find` tells, as far as no missing node can be their reason.
-    fn certain(&mut self, find: impl Fn(&Self) -> Vec<Ranked>) -> Vec<Ranked> {
+    fn certain(&mut self, find: impl Fn(&Self) -> Vec<Change>) -> Vec<Change> {
         if self.with_whole.iter().all(|columns| *columns == self.columns) {
             return find(self);
         }
         let mut changes = Vec::new();
         for side in [0, 1] {
             let usual = self.compare(self.with_whole[side].clone());
-            let has_less = |(_, change): &Ranked| (change.rate < change.rate_before) == (side == 0);
+            let has_less = |change: &Change| (change.rate < change.rate_before) == (side == 0);
             changes.extend(find(self).into_iter().filter(has_less));
             self.compare(usual);
         }
@@ -305,9 +387,10 @@ impl Pair {
         let nobody = Answers::<()>::nobody().into_block();
         // The earlier table has columns whose partners are still to come.
         let end_before = now.table.ends.last().map_or(0, |end| end - self.shift_ms + 1);
+        let made = if self.counted == Counted::Patterns { Made::Keys } else { Made::Recorded };
         [
-            Coverage::new(now, Made::Recorded, snapshot, fanout, query.matrix.to_unix_ms),
-            Coverage::new(before, Made::Recorded, snapshot, &nobody, Some(end_before)),
+            Coverage::new(now, made, snapshot, fanout, query.matrix.to_unix_ms),
+            Coverage::new(before, made, snapshot, &nobody, Some(end_before)),
         ]
     }
 
@@ -328,7 +411,12 @@ impl Pair {
 
     fn whole(&self, series: Series, of: Subject, total: [f64; 2]) -> Whole {
         let [seconds, seconds_before] = self.seconds();
-        Whole { series, of, total, seconds: seconds.min(seconds_before) }
+        let unit = match of {
+            Subject::Key | Subject::Pattern => self.unit_of_keys(),
+            Subject::Table => Unit::Requests,
+            Subject::Range | Subject::Node => Unit::of_ranges(series),
+        };
+        Whole { series, of, unit, total, seconds: seconds.min(seconds_before), chance: CHANCE }
     }
 
     /// The rates of both times. `counts` has a count for each column.
@@ -351,11 +439,9 @@ impl Pair {
         self.rows.iter().map(|row| row.rates).fold([0.0; 2], add)
     }
 
-    fn changes_of_ranges(&self, series: Series) -> Vec<Ranked> {
+    fn changes_of_ranges(&self, series: Series) -> Vec<Change> {
         let all = self.whole(series, Subject::Range, self.total());
-        let range = |PairRow { meta, rates, .. }: &PairRow| {
-            all.change(meta.place().text(), Some(&meta.bucket_id), rates.map(Rate::from))
-        };
+        let range = |PairRow { meta, rates, .. }: &PairRow| all.change_of_row(meta, rates.map(Rate::from));
         let ranges = self.rows.iter().filter_map(range);
         let mut nodes: BTreeMap<&str, [f64; 2]> = BTreeMap::new();
         for side in [0, 1] {
@@ -395,7 +481,7 @@ impl Pair {
         nodes
     }
 
-    fn changes_of_keys(&self) -> Vec<Ranked> {
+    fn changes_of_keys(&self) -> Vec<Change> {
         let all = self.whole(Series::Writes, Subject::Key, self.total());
         let coldest = [0, 1].map(|side| self.coldest_key(side));
         let change = |PairRow { meta, rates, .. }: &PairRow| {
@@ -403,9 +489,26 @@ impl Pair {
                 rate if rate < coldest[side] => Rate { value: coldest[side], at_most: true },
                 rate => rate.into(),
             };
-            all.change(meta.place().text(), Some(&meta.bucket_id), [rate(0), rate(1)])
+            all.change_of_row(meta, [rate(0), rate(1)])
         };
         self.rows.iter().filter(|row| self.is_known() && is_key(&row.meta)).filter_map(change).collect()
+    }
+
+    fn changes_of_patterns(&self, given: &[String]) -> Vec<Change> {
+        let all = self.whole(Series::Writes, Subject::Pattern, self.total());
+        // The keys of a busy cluster are many more than nodes tell, so each of those stands for many requests.
+        let window = to_f64(self.step_ms.min(60_000).unsigned_abs()) / 1000.0;
+        let per_sample = (all.total[0].max(all.total[1]) * window / SAMPLED_KEYS).max(SAMPLE_RATE);
+        let all = Whole { chance: CHANCE_OF_SAMPLES * per_sample, ..all };
+        let rows: Vec<_> = self.rows.iter().map(|row| (&*row.meta, row.rates)).collect();
+        let change = |Compared { meta, rates, at_most }: Compared<'_>| {
+            let rate = |side: usize| match at_most[side] {
+                most if rates[side] < rates[1 - side] && most > rates[side] => Rate { value: most, at_most: true },
+                _ => rates[side].into(),
+            };
+            all.change_of_row(meta, [rate(0), rate(1)])
+        };
+        at_two_times(&rows, given).into_iter().filter_map(change).collect()
     }
 
     /// The most that a key can have had if it was not one of the hottest. Each column has at least the hottest 16 keys, and the
@@ -427,7 +530,7 @@ impl Pair {
     }
 
     /// The metrics of nodes tell how often clients asked for each table. `members` says how many nodes there were at each time.
-    fn changes_of_tables(mut self, series: Series, members: [usize; 2]) -> Vec<Ranked> {
+    fn changes_of_tables(mut self, series: Series, members: [usize; 2]) -> Vec<Change> {
         let commands = self.answers.each_mut().map(|answer| Commands::new(mem::take(&mut answer.table), self.step_ms));
         // Only the leader counts the requests to a table, and it can be any node that did not tell its requests.
         let nodes = commands.each_ref().map(Commands::column_nodes);
@@ -454,8 +557,10 @@ impl Pair {
 
     /// The matrix of now, and what changed: the ranges, and these `changes`. Each row also has its counts before. The rows are
     /// encoded by so many threads. The answer is all parts, one after the other.
-    fn encode(&mut self, query: &MatrixQuery, mut changes: Vec<Ranked>, threads: usize) -> Vec<Vec<u8>> {
-        changes.extend(self.certain(|pair| pair.changes_of_ranges(query.series)));
+    fn encode(&mut self, query: &MatrixQuery, mut changes: Vec<Change>, threads: usize) -> Vec<Vec<u8>> {
+        if self.counted != Counted::Patterns {
+            changes.extend(self.certain(|pair| pair.changes_of_ranges(query.series)));
+        }
         let [now, before] = &self.answers;
         let (ends, columns) = (&now.table.ends, now.table.ends.len());
         let frame = Frame {
@@ -508,7 +613,10 @@ impl Pair {
             }
         });
         let [rate, rate_before] = self.total().map(|rate| Some(rate).filter(|_| self.is_known()));
+        let unit = if self.counted == Counted::Patterns { self.unit_of_keys() } else { Unit::of_ranges(query.series) };
         let more = [
+            ("unit", json!(unit)),
+            ("pattern_changes", json!(self.of_patterns)),
             ("coverage_before", json!(self.coverage[1])),
             ("shift_ms", json!(self.shift_ms)),
             ("rate", json!(rate)),
@@ -517,6 +625,7 @@ impl Pair {
         ];
         let more =
             about_history(now, &self.coverage[0]) + &more.map(|(name, value)| format!(",\"{name}\":{value}")).concat();
+        let more = if self.counted == Counted::Patterns { more + ",\"approximate\":true" } else { more };
         let (start, mut end) = (frame.start(0, true), frame.start(0, false));
         Frame { extras: Extras { more: &more, ..frame.extras }, ..frame }.end(&mut end);
         [start.0].into_iter().chain(parts).chain([end.0]).collect()
@@ -570,27 +679,34 @@ fn missing_nodes(answers: &[Answer; 2]) -> [Vec<BTreeSet<u32>>; 2] {
     })
 }
 
-/// A change, and its part of all traffic.
-type Ranked = (f64, Change);
-
 /// What the things are a part of that are compared.
 #[derive(Clone, Copy)]
 struct Whole {
     series: Series,
     of: Subject,
+    unit: Unit,
     /// The rates of all of them together.
     total: [f64; 2],
     seconds: f64,
+    /// A difference of counts is chance if its square is at most so many times the larger count.
+    chance: f64,
 }
 
 impl Whole {
+    fn change_of_row(&self, meta: &RowMeta, rates: [Rate; 2]) -> Option<Change> {
+        Self { unit: self.unit.of_row(meta.label.as_deref()), ..*self }.change(
+            meta.place().text(),
+            Some(&meta.bucket_id),
+            rates,
+        )
+    }
+
     /// `None` if such a difference is usual.
-    fn change(&self, name: String, bucket_id: Option<&str>, [now, before]: [Rate; 2]) -> Option<Ranked> {
+    fn change(&self, name: String, bucket_id: Option<&str>, [now, before]: [Rate; 2]) -> Option<Change> {
         let (less, more) = if now.value < before.value { (now, before) } else { (before, now) };
         let difference = more.value - less.value;
         let share = difference / self.total[0].max(self.total[1]);
-        // A few requests more or less are chance, and each can write twelve stored keys.
-        let is_chance = difference * difference * self.seconds <= 100.0 * more.value;
+        let is_chance = difference * difference * self.seconds <= self.chance * more.value;
         if self.seconds == 0.0 || is_chance || more.at_most || share < MIN_SHARE || more.value < MIN_FACTOR * less.value
         {
             return None;
@@ -601,30 +717,33 @@ impl Whole {
             (false, true) => ChangeKind::Grown,
             (true, true) => ChangeKind::Shrunk,
         };
-        let text = |rate: Rate| match per_second(rate.value, self.series) {
-            _ if rate.value == 0.0 => "nothing".to_owned(),
-            _ if rate.value < 0.05 => "almost nothing".to_owned(),
-            rate if self.of <= Subject::Table => rate.replace("/s", " requests/s"),
-            rate => rate,
+        let text = |rate: Rate| match rate.value {
+            0.0 => "nothing".to_owned(),
+            ..0.05 => "almost nothing".to_owned(),
+            rate => with_unit(rate, self.series, self.unit),
         };
         let most = |rate: Rate| if rate.at_most { "at most " } else { "" };
         let who = if self.of == Subject::Node { "led by " } else { "" };
         let summary = format!("{who}{name}: {}{}, before {}{}", most(now), text(now), most(before), text(before));
         let (bucket_id, at_most) = (bucket_id.map(str::to_owned), less.at_most);
         let (of, rate, rate_before) = (self.of, now.value, before.value);
-        Some((share, Change { kind, of, name, bucket_id, rate, rate_before, at_most, summary }))
+        Some(Change { kind, of, name, bucket_id, rate, rate_before, at_most, share, unit: Some(self.unit), summary })
     }
+}
+
+/// Such as `12 stored writes/s` or `1.5 MB/s`.
+pub(crate) fn with_unit(rate: f64, series: Series, unit: Unit) -> String {
+    let rate = per_second(rate, series);
+    if unit == Unit::Bytes { rate } else { rate.replace("/s", &format!(" {unit}/s")) }
 }
 
 /// The largest changes first. If a key has about the same change as its range and its node, it comes before them, because it is
 /// their cause.
-fn arranged(mut changes: Vec<Ranked>) -> Vec<Change> {
-    let size = |share: f64| share.log2().round();
-    changes.sort_by(|(share, change), (other, than)| {
-        size(*other).total_cmp(&size(*share)).then(change.of.cmp(&than.of)).then(other.total_cmp(share))
-    });
+pub(crate) fn arranged(mut changes: Vec<Change>) -> Vec<Change> {
+    let size = |change: &Change| change.share.log2().round();
+    changes.sort_by(|a, b| size(b).total_cmp(&size(a)).then(a.of.cmp(&b.of)).then(b.share.total_cmp(&a.share)));
     changes.truncate(MAX_CHANGES);
-    changes.into_iter().map(|(_, change)| change).collect()
+    changes
 }
 
 /// Ranges that were split in between become one row. A range has the same id as long as it has the same limits.
@@ -687,6 +806,7 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
+    use crate::history::measured_window;
 
     const MINUTE_MS: i64 = 60_000;
     const START: i64 = 1_795_392_000_000;
@@ -715,7 +835,7 @@ mod tests {
         Pair::new(answers(&mut history.store(), wanted, MAX_ROWS).unwrap(), counted, DAY_MS)
     }
 
-    fn summaries(changes: Vec<Ranked>) -> Vec<String> {
+    fn summaries(changes: Vec<Change>) -> Vec<String> {
         arranged(changes).into_iter().map(|change| change.summary).collect()
     }
 
@@ -735,7 +855,7 @@ mod tests {
             }
             let mut pair = compare(&history, Counted::Writes);
             let changes = pair.certain(|pair| pair.changes_of_ranges(Series::Writes));
-            assert_eq!(changes.iter().map(|(_, change)| change.kind).collect::<Vec<_>>(), expected);
+            assert_eq!(changes.iter().map(|change| change.kind).collect::<Vec<_>>(), expected);
             assert!(!pair.is_known());
         }
     }
@@ -767,7 +887,7 @@ mod tests {
         let mut pair = compare(&history, Counted::Writes);
         assert_eq!(
             summaries(pair.changes_of_ranges(Series::Writes)),
-            ["a … m: 30/s, before 10/s", "from t on: nothing, before 1/s"]
+            ["a … m: 30 stored writes/s, before 10 stored writes/s", "from t on: nothing, before 1 stored writes/s"]
         );
         let json: Value =
             serde_json::from_slice(&pair.encode(&MatrixQuery::default(), Vec::new(), 2).concat()).unwrap();
@@ -795,7 +915,60 @@ mod tests {
         add(&history, Counted::Keys, (0, 1), keys().chain([(others, 9000)]).collect());
         add(&history, Counted::Keys, (1, 1), keys().chain([(key("new"), 60_000)]).collect());
         let changes = compare(&history, Counted::Keys).changes_of_keys();
-        assert_eq!(summaries(changes), ["new (hash): 1,000 requests/s, before at most 7.5 requests/s"]);
+        assert_eq!(
+            summaries(changes),
+            ["new (hash): 1,000 estimated requests/s, before at most 7.5 estimated requests/s"]
+        );
+    }
+
+    /// The changes of patterns that have these rates, yesterday and today. A `key:` is a hot key.
+    fn of_patterns(rates: &[(&str, [u64; 2])], given: &[&str], is_measured: bool) -> (Vec<String>, Pair) {
+        let folder = tempfile::tempdir().unwrap();
+        let history = History::open(folder.path(), None).unwrap();
+        for (day, minute) in (0..2).flat_map(|day| (1..=10).map(move |minute| (day, minute))) {
+            let row = |(name, rates): &(&str, [u64; 2])| {
+                let meta = name.strip_prefix("key:").map_or_else(
+                    || RowMeta {
+                        bucket_id: format!("pattern:{name}"),
+                        start: Some((*name).into()),
+                        ..RowMeta::default()
+                    },
+                    key,
+                );
+                (meta, rates[usize::from(day == 1)] * 60)
+            };
+            add(&history, Counted::Patterns, (day, minute), rates.iter().map(row).collect());
+            let window = measured_window(START + day * DAY_MS + minute * MINUTE_MS, vec![1], is_measured || day == 1);
+            history.store().add(Counted::Measured, MINUTE_MS, &window, &[]).unwrap();
+        }
+        let (pair, given) = (compare(&history, Counted::Patterns), given.iter().map(|one| (*one).to_owned()));
+        (summaries(pair.changes_of_patterns(&given.collect::<Vec<_>>())), pair)
+    }
+
+    #[test]
+    fn a_pattern_is_new_since_the_release() {
+        let rates = [("cache:*", [100, 104]), ("flags:*", [0, 40]), ("rare:*", [1, 3])];
+        let (changes, pair) = of_patterns(&rates, &[], true);
+        assert_eq!(changes, ["flags:*: 40 requests/s, before nothing"]);
+        assert_eq!(of_patterns(&rates, &[], false).0, ["flags:*: 40 estimated requests/s, before nothing"]);
+        let picture = pair.into_picture(3);
+        let rows: BTreeMap<_, _> = picture.rows.iter().map(|row| (row.meta.place().text(), row.rates)).collect();
+        let expected = [("all other keys", [3.0, 1.0]), ("cache:*", [104.0, 100.0]), ("flags:*", [40.0, 0.0])];
+        assert_eq!(rows, expected.map(|(name, rates)| (name.to_owned(), rates)).into());
+    }
+
+    #[test]
+    fn keys_that_are_only_counted_in_another_row_are_no_change() {
+        for (rates, given) in [
+            ([("cart:*", [100, 20]), ("key:cart:7", [0, 80])], &[][..]),
+            ([("job:*", [100, 20]), ("job:*:lock", [0, 80])], &[]),
+            ([("job:*", [20, 100]), ("job:*:lock", [80, 0])], &[]),
+            ([("tenant:*:cart", [100, 20]), ("tenant:acme:*", [0, 80])], &["tenant:acme:*"]),
+        ] {
+            assert_eq!(of_patterns(&rates, given, true).0, [""; 0], "{rates:?}");
+        }
+        let (changes, _) = of_patterns(&[("job:*", [10, 10]), ("job:*:lock", [0, 200])], &[], true);
+        assert_eq!(changes, ["job:*:lock: 200 requests/s, before at most 10 requests/s"]);
     }
 
     #[test]

@@ -109,6 +109,8 @@ struct Saved {
     coverage: Option<Box<RawValue>>,
     stored_writes_until_unix_ms: Option<i64>,
     unit: Option<Box<RawValue>>,
+    #[serde(default)]
+    column_measured: Vec<bool>,
 }
 
 #[derive(Deserialize)]
@@ -286,10 +288,12 @@ impl Saved {
             By::Pattern => (self.picture(&columns, query.rows), 0),
             By::Range | By::Key => (self.hottest(&columns, query.rows), rows.len().saturating_sub(query.rows)),
         };
+        let measured = self.column_measured.get(columns.clone()).filter(|_| query.by_key);
         let more = [
             coverage.as_ref().map(|coverage| format!(",\"coverage\":{coverage}")),
             query.by_key.then(|| ",\"approximate\":true".to_owned()),
             self.unit.as_ref().map(|unit| format!(",\"unit\":{unit}")),
+            measured.map(|measured| format!(",\"column_measured\":{}", Value::from(measured))),
             self.stored_writes_until_unix_ms.map(|until| format!(",\"stored_writes_until_unix_ms\":{until}")),
         ];
         let more = &more.into_iter().flatten().collect::<String>();

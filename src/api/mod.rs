@@ -28,7 +28,7 @@ pub use crate::daemon::{Applied, Builder, Candidate, Service};
 pub(crate) use export::{EXPORT_PATH, show_saved};
 
 use crate::{
-    compare::COMPARE_PATH,
+    compare::{COMPARE_PATH, ComparisonQuery},
     daemon::{Access, Active, UserKeys},
     nodes::{ASKED_FOR_HEADER, AskedFor, Credentials, GUARD_HEADER, Guard, READY_PATH},
     query::{CELL_PATH, COMMANDS_PATH, FINDINGS_PATH, SIGNALS_PATH},
@@ -187,6 +187,7 @@ fn user_keys(path: &str, query: &str) -> UserKeys {
     match path {
         HOT_KEYS_PATH => UserKeys::Always,
         MATRIX_PATH if MatrixQuery::parse_by(query).is_ok_and(|(query, _)| query.by_key) => UserKeys::Always,
+        COMPARE_PATH if ComparisonQuery::parse(query).is_ok_and(|query| query.by_pattern) => UserKeys::Always,
         SIGNALS_PATH if Selection::parse(query).is_ok_and(|wanted| wanted.names_user_keys()) => UserKeys::Always,
         MATRIX_PATH | CELL_PATH | COMMANDS_PATH => UserKeys::Never,
         _ => UserKeys::IfAllowed,

@@ -18,7 +18,7 @@ use crate::{
     node_metrics::Counters,
     nodes::{Answers, AskedFor, Caller, Context, Failure, Question, Snapshot},
     query::{
-        CellQuery, Coverage, FindingsAnswer, FindingsQuery, NoCell, cluster_cell, cluster_findings, commands_answer,
+        AboutKeys, CellQuery, FindingsAnswer, FindingsQuery, NoCell, cluster_cell, cluster_findings, commands_answer,
         recorded_hot_keys, recorded_keys, recorded_patterns, recorded_signals,
     },
     questions::{
@@ -136,7 +136,10 @@ pub(super) async fn compare(access: Access, query: String) -> Result<Response, A
     let query = ComparisonQuery::parse(&query)?;
     let history = access.history().await?;
     let history = history.ok_or_else(|| ApiError::not_found("only recorded times can be compared; set history.dir"))?;
-    let may_see_keys = access.history_with_keys().await.is_ok();
+    let may_see_keys = match access.history_with_keys().await {
+        Err(denied) if query.by_pattern => return Err(denied.into()),
+        allowed => allowed.is_ok(),
+    };
     let context = context(&access).await?;
     let answer = comparison(&context, &history, query, may_see_keys).await;
     Ok(in_parts(answer.map_err(|why| ApiError::not_reserved(&context.snapshot, &why))?))
@@ -234,8 +237,8 @@ pub(super) async fn hot_keys_of_row(access: Access, query: String) -> Result<Res
         #[serde(skip_serializing_if = "Option::is_none")]
         step_ms: Option<i64>,
         /// Only for keys from the history.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        coverage: Option<Coverage>,
+        #[serde(flatten)]
+        about: Option<AboutKeys>,
     }
 
     let caller = access.full_caller()?;
@@ -248,15 +251,15 @@ pub(super) async fn hot_keys_of_row(access: Access, query: String) -> Result<Res
         let (context, history) = recorded_for(&access).await?;
         let keys = recorded_hot_keys(&context, &history, query).await;
         let keys = keys.map_err(|why| ApiError::not_reserved(&context.snapshot, &why))?;
-        let (keys, coverage) = keys.ok_or_else(|| no_recorded_keys(&access))?;
-        return Ok(serialized(&WithStep { keys, step_ms: None, coverage: Some(coverage) }));
+        let (keys, about) = keys.ok_or_else(|| no_recorded_keys(&access))?;
+        return Ok(serialized(&WithStep { keys, step_ms: None, about: Some(about) }));
     }
     // Everything but the hot keys is asked for with a session that may only read.
     let context = context(&access).await?;
     let keys = hot_keys(&context, &Arc::new(caller), query).await?;
     let mut steps = context.snapshot.all().filter_map(|node| node.state.get().own_step_ms);
     let step_ms = steps.next().filter(|first| steps.all(|step| step == *first));
-    let json = serde_json::to_vec(&WithStep { keys, step_ms, coverage: None }).unwrap_or_default();
+    let json = serde_json::to_vec(&WithStep { keys, step_ms, about: None }).unwrap_or_default();
     Ok(in_parts(context.permit.memory().hold(vec![json.into()])))
 }
 

@@ -45,7 +45,8 @@ pub(super) async fn report(access: Access, text: String) -> Result<Response, Api
     }
     let found = found?;
     let (context, history, notes) = (context(&access).await?, access.history().await?, all_notes(&access).await);
-    let text = report::report(&context, history.as_ref(), found, notes, query.is_picture).await;
+    let may_see_keys = history.is_some() && access.history_with_keys().await.is_ok();
+    let text = report::report(&context, history.as_ref(), found, notes, (query.is_picture, may_see_keys)).await;
     let mut response = Response::new(StatusCode::Ok);
     response.set_body(text.map_err(|none| ApiError::from(&none))?);
     let kind = if query.is_picture { "image/svg+xml" } else { "text/markdown; charset=utf-8" };

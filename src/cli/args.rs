@@ -43,6 +43,7 @@ const QUERY_EXAMPLES: &str = "\
 Examples:
   keyviz-fanout query --format heatmap --from 1h
   keyviz-fanout query --series reads --rows 20
+  keyviz-fanout query --by pattern --from 15m
   keyviz-fanout query --from 1h --compare 1day
   keyviz-fanout query --format csv --from '2026-11-23 03:00' --to '2026-11-23 04:00' > night.csv";
 
@@ -50,6 +51,7 @@ const KEYS_EXAMPLES: &str = "\
 Examples:
   keyviz-fanout keys route:2:redis
   keyviz-fanout keys user:1234
+  keyviz-fanout keys 'cache:user:*'
   keyviz-fanout keys 'keys that begin with log:' --from 15:00 --to 15:20
 
 Needs a session with the role full, and nodes that run with --keyvizHotKeysEnabled.";
@@ -100,7 +102,7 @@ pub(super) enum Command {
     Findings(FindingsArgs),
     /// Watch the node on this host for ten seconds, and show who sends which commands for which keys, also reads
     Clients(ClientsArgs),
-    /// Watch live what is unusual, and the hottest key ranges
+    /// Watch live what is unusual, and the hottest key patterns or ranges
     Top(TopArgs),
     /// Note what you did, such as a deployment; without a text, list all notes
     Note(NoteArgs),
@@ -204,8 +206,8 @@ pub(super) struct DaemonArgs {
 #[derive(Debug, Args)]
 #[command(after_help = KEYS_EXAMPLES)]
 pub(super) struct KeysArgs {
-    /// A row of the matrix, such as route:2:redis, or a key, the start of keys, a table, a bucket or a queue, as findings name
-    /// it. For a key, the hottest row that it is in
+    /// A row of the matrix, such as route:2:redis, or a key, a pattern, the start of keys, a table, a bucket or a queue, as
+    /// findings name it. For a key, the hottest row that it is in
     #[arg(value_name = "ROW_OR_KEY")]
     pub(super) row_or_key: String,
     /// Start: 15m (ago), 15:02 or "2026-11-23 03:00" (UTC), or a Unix time; needs a history [default: the newest window]
@@ -269,12 +271,16 @@ pub(super) struct QueryArgs {
     /// What to count: reads, writes, read_bytes or write_bytes
     #[arg(long, value_name = "SERIES", default_value_t = Series::Writes)]
     pub(super) series: Series,
+    /// What the rows are: range, pattern or key [default: pattern for a table or a heatmap, if fewer than 4 routes have writes;
+    /// else range]
+    #[arg(long, value_name = "ROWS", value_enum, hide_possible_values = true)]
+    pub(super) by: Option<By>,
     /// Ask only this node, by its name or id in the answer; can be repeated [default: all nodes]
     #[arg(long, value_name = "NAME")]
     pub(super) node: Vec<String>,
-    /// How many rows to ask for, the hottest first, 1 to 1024
-    #[arg(long, value_name = "N", default_value_t = 1024, value_parser = clap::value_parser!(u32).range(1..=1024))]
-    pub(super) rows: u32,
+    /// How many rows to ask for, the hottest first, 1 to 1024 [default: 1024 ranges, or 30 patterns or keys]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    pub(super) rows: Option<u32>,
     /// Start: 15m (ago), 15:02 or "2026-11-23 03:00" (UTC), or a Unix time [default: the oldest data]
     #[arg(long, value_name = "TIME")]
     pub(super) from: Option<Moment>,
@@ -307,7 +313,7 @@ pub(super) struct FindingsArgs {
 }
 
 #[derive(Debug, Args)]
-#[command(after_help = "Keys: q quits, s shows the next series.")]
+#[command(after_help = "Keys: q quits, s shows the next series, r switches between key ranges and key patterns.")]
 pub(super) struct TopArgs {
     /// What to show first: reads, writes, read_bytes or write_bytes
     #[arg(long, value_name = "SERIES", default_value_t = Series::Writes)]
@@ -387,6 +393,13 @@ pub(super) struct OpenArgs {
     /// free port
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:0")]
     pub(super) listen: SocketAddr,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum By {
+    Range,
+    Pattern,
+    Key,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

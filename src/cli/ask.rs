@@ -18,13 +18,13 @@ use url::form_urlencoded;
 
 use super::{
     CommandError, FAILED, Result, USAGE,
-    args::{ControlArgs, DaemonArgs, FindingsArgs, Format, PeersArgs, QueryArgs, ReloadArgs},
+    args::{By, ControlArgs, DaemonArgs, FindingsArgs, Format, PeersArgs, QueryArgs, ReloadArgs},
     client::{Client, ConfigFile, ask_control, wait_for},
     compare::compare,
-    environment, failed, misused, print_lines, print_message,
+    environment, failed, misused, print_lines, print_message, rows,
     session::Session,
     time,
-    view::{self, Answer, Leaders, Report, Status, text},
+    view::{self, About, Answer, Leaders, Report, Status, text},
 };
 use crate::{
     config::{AuthMode, Opened, open_alone},
@@ -43,12 +43,13 @@ pub(super) fn query(args: &QueryArgs, config: Option<&Path>) -> Result {
     if let Some(other) = args.compare {
         return compare(args, other, config);
     }
-    let client = Client::new(&args.daemon, Role::ReadOnly, config)?;
-    let (from_unix_ms, to_unix_ms) = time::range(args.from, args.to, Timestamp::now())?;
-    let query = NodeQuery { series: args.series, from_unix_ms, to_unix_ms, rows: args.rows as usize };
-    let nodes = args.node.iter().map(|name| ("node", name));
-    let query = form_urlencoded::Serializer::new(query.to_string()).extend_pairs(nodes).finish();
-    let (status, body) = client.get(MATRIX_PATH, &query)?;
+    let by = args.rows_by();
+    if by != Some(By::Range) && !args.node.is_empty() {
+        return Err(misused("--node needs --by range: keys and patterns are recorded only for all nodes together"));
+    }
+    let client = Client::new(&args.daemon, if by == Some(By::Range) { Role::ReadOnly } else { Role::Full }, config)?;
+    let times = time::range(args.from, args.to, Timestamp::now())?;
+    let (status, body) = client.get(MATRIX_PATH, &matrix_query(args, by.unwrap_or(By::Range), times))?;
     let mut out = BufWriter::new(io::stdout().lock());
     if args.format == Format::Json {
         view::json::render(&body, &mut out)?;
@@ -57,27 +58,73 @@ pub(super) fn query(args: &QueryArgs, config: Option<&Path>) -> Result {
     if status != StatusCode::Ok {
         return Err(client.refused(status, &body));
     }
-    let (answer, coverage) = (Answer::parse(&body).map_err(failed)?, Coverage::in_answer(&body));
-    if matches!(args.format, Format::Csv | Format::Json) {
+    let (mut answer, mut about) = (rows::rest_last(Answer::parse(&body).map_err(failed)?), About::read(&body));
+    if by.is_none() && rows::tell_nothing(&client, &answer, &time::query(times)) {
+        match rows::patterns(&client, &matrix_query(args, By::Pattern, times), &answer) {
+            Ok(patterns) => (answer, about) = patterns,
+            Err(advice) => about.note = advice,
+        }
+    }
+    render_matrix(args.format, &client, (&answer, &about), &mut out)?;
+    out.flush()?;
+    Ok(0)
+}
+
+impl QueryArgs {
+    /// `None` if the command may choose. Programs read CSV and JSON, so these have ranges unless something else is asked for.
+    pub(super) fn rows_by(&self) -> Option<By> {
+        let is_for_people = matches!(self.format, Format::Table | Format::Heatmap);
+        self.by.or((!is_for_people || !self.node.is_empty() || self.series != Series::Writes).then_some(By::Range))
+    }
+
+    /// `by` and `rows` as parameters of a URL.
+    pub(super) fn rows_query(&self, by: By) -> String {
+        let (by, rows) = match by {
+            By::Range => ("", 1024),
+            By::Pattern => ("&by=pattern", 30),
+            By::Key => ("&by=key", 30),
+        };
+        format!("series={}&rows={}{by}", self.series, self.rows.unwrap_or(rows))
+    }
+}
+
+fn matrix_query(args: &QueryArgs, by: By, times: (Option<i64>, Option<i64>)) -> String {
+    let query = format!("{}&{}", args.rows_query(by), time::query(times));
+    let nodes = args.node.iter().map(|name| ("node", name));
+    form_urlencoded::Serializer::new(query.trim_end_matches('&').to_owned()).extend_pairs(nodes).finish()
+}
+
+/// JSON is printed as it came, so it gets only its warnings here.
+fn render_matrix(
+    format: Format,
+    client: &Client,
+    (answer, about): (&Answer, &About),
+    out: &mut impl Write,
+) -> io::Result<()> {
+    if matches!(format, Format::Csv | Format::Json) {
         // The output is only data. So print to standard error if something is missing.
-        for warning in view::warnings_with(&answer, &coverage) {
+        for warning in view::warnings_with(answer, &about.coverage).into_iter().chain(about.notes()) {
             print_message(Level::Warn, &warning);
         }
     }
-    let is_terminal = io::stdout().is_terminal();
-    match args.format {
-        Format::Json => {}
-        Format::Csv => view::csv::render(&answer, &mut out)?,
-        Format::Heatmap => view::heatmap::render_with(&answer, &coverage, picture_options(), &mut out)?,
+    match format {
+        Format::Json => Ok(()),
+        Format::Csv => view::csv::render(answer, out),
+        Format::Heatmap => view::heatmap::render_with(answer, about, picture_options(), out),
         Format::Table => {
             let other = view::table::Options::default();
-            let width = if is_terminal { width(other.width) } else { other.width };
-            let options = view::table::Options { width, ..other };
-            view::table::render_with(&answer, &coverage, &leaders(&client, &answer), &options, &mut out)?;
+            let width = if io::stdout().is_terminal() { width(other.width) } else { other.width };
+            // The daemon has chosen the keys and patterns, and the rows of patterns add up to the total.
+            let rows = if about.has_keys { usize::MAX } else { other.rows };
+            view::table::render_with(
+                answer,
+                about,
+                &leaders(client, answer),
+                &view::table::Options { rows, width },
+                out,
+            )
         }
     }
-    out.flush()?;
-    Ok(0)
 }
 
 /// For a picture that fills the terminal.

@@ -9,10 +9,10 @@ use jiff::Timestamp;
 
 use super::{
     Result,
-    args::{Format, QueryArgs},
+    args::{By, Format, QueryArgs},
     ask::picture_options,
     client::Client,
-    failed, misused,
+    failed, misused, rows,
     time::{self, Moment},
     view::{self, compare::Comparison},
 };
@@ -34,15 +34,27 @@ pub(super) fn compare(args: &QueryArgs, other: Moment, config: Option<&Path>) ->
     if args.format == Format::Csv {
         return Err(misused("--compare has no CSV; choose --format table, heatmap or json"));
     }
+    if args.by == Some(By::Key) {
+        return Err(misused("--compare has no picture of keys; --by pattern has a row for each hot key"));
+    }
     // Keys are compared only if the session may see them.
     let client = Client::new(&args.daemon, Role::Full, config)?;
-    let query = format!("series={}&rows={}&shift_ms={shift_ms}&{}", args.series, args.rows, time::query(times));
-    let body = client.get_ok(COMPARE_PATH, &query)?;
+    let ask = |by| {
+        let query = format!("{}&shift_ms={shift_ms}&{}", args.rows_query(by), time::query(times));
+        client.get_ok(COMPARE_PATH, &query)
+    };
+    let body = ask(args.by.unwrap_or(By::Range))?;
     let mut out = BufWriter::new(io::stdout().lock());
     if args.format == Format::Json {
         view::json::render(&body, &mut out)?;
     } else {
-        let comparison = Comparison::parse(&body).map_err(failed)?;
+        let mut comparison = Comparison::parse(&body).map_err(failed)?;
+        if args.rows_by().is_none()
+            && comparison.knows_patterns()
+            && rows::tell_nothing(&client, &comparison.matrix, &time::query(times))
+        {
+            comparison = Comparison::parse(&ask(By::Pattern)?).map_err(failed)?;
+        }
         if !comparison.is_known() {
             let why = "nothing is recorded at both times with the same nodes, so nobody knows what has changed";
             return Err(failed([vec![why.to_owned()], comparison.nodes()].concat().join("\n")));

@@ -29,7 +29,8 @@ use crate::{
     elastickv,
     findings::place_of,
     matrix::{Series, sum},
-    query::Coverage,
+    patterns,
+    query::AboutKeys,
     questions::{HOT_KEYS_PATH, HotKeys, MATRIX_PATH, MAX_ROWS, NodeQuery, RowName, UserKey},
     session::Role,
     text::{self, escape},
@@ -86,11 +87,11 @@ pub(super) fn keys(args: &KeysArgs, config: Option<&Path>) -> Result {
 
 fn show_found(list: List, name: &str, requests: u64, rows: &[Row]) -> Result {
     let count = match list.ms {
-        Some(_) => format!("{}/s", rate(requests, list.ms)),
-        None => format!("{} requests in {}", rate(requests, None), list.times),
+        Some(_) => format!("{} {}/s", rate(requests, list.ms), list.unit()),
+        None => format!("{} {} in {}", rate(requests, None), list.unit(), list.times),
     };
-    let (share, place) = (list.share(requests), place(&list, rows));
-    show(list, Some(&format!("{name}: {count}, {share} of the requests in {place}")))
+    let (share, counted, place) = (list.share(requests), list.counted(), place(&list, rows));
+    show(list, Some(&format!("{name}: {count}, {share} of the {counted} in {place}")))
 }
 
 fn show(mut list: List, headline: Option<&str>) -> Result {
@@ -129,13 +130,13 @@ impl Lists<'_> {
             #[serde(flatten)]
             hot_keys: HotKeys,
             step_ms: Option<i64>,
-            #[serde(default)]
-            coverage: Coverage,
+            #[serde(flatten)]
+            about: AboutKeys,
         }
         let mut query = form_urlencoded::Serializer::new(time::query(self.times));
         let query = query.append_pair("bucket_id", row).append_pair("top", &top.to_string()).finish();
         let body = serde_json::from_slice(&self.client.get_ok(HOT_KEYS_PATH, &query)?);
-        let Body { hot_keys, step_ms, coverage } =
+        let Body { hot_keys, step_ms, about } =
             body.map_err(|error| failed(format!("not a list of hot keys: {error}")))?;
         let ms = step_ms.filter(|ms| *ms > 0);
         let until = hot_keys.snapshot_at.strftime("%H:%M:%S UTC");
@@ -146,7 +147,7 @@ impl Lists<'_> {
             ((None, Some(to)), _) => format!("the time until {}", moment(to)),
             ((Some(from), Some(to)), _) => format!("{} to {}", moment(from), moment(to)),
         };
-        Ok(List { coverage, ..List::new(row, hot_keys, times, ms) })
+        Ok(List { about, ..List::new(row, hot_keys, times, ms) })
     }
 
     /// The lists of all rows that have one. Fails only if none has.
@@ -193,6 +194,8 @@ struct Wanted {
     key: Vec<u8>,
     /// Everything that begins like this is wanted.
     is_group: bool,
+    /// Only the keys of the group that match this.
+    pattern: Option<String>,
 }
 
 /// How many rows are asked for a key. A key of Redis can be in three: with the other keys of its range, with the
@@ -204,12 +207,19 @@ const SCHEMES: [(&str, &str); 3] = [("dynamodb://", "dynamo"), ("s3://", "s3"), 
 
 impl Wanted {
     fn new(name: &str) -> Self {
+        let pattern = String::from_utf8_lossy(&elastickv::parse_name(name)).into_owned();
+        // Tables leave out a shared prefix, and the middle of long names. In the name of a range, the sign stands alone.
+        if pattern.contains('*') || pattern.trim_end_matches('…').contains('…') && !pattern.contains(" … ") {
+            let pattern = pattern.replace('…', "*");
+            let key = pattern.split('*').next().unwrap_or_default().into();
+            return Self { key, is_group: true, pattern: Some(pattern) };
+        }
         // Long names are cut.
         let (name, is_cut) = name.strip_suffix('…').map_or((name, false), |name| (name, true));
         let name = if name == EMPTY { elastickv::EMPTY } else { name };
         match elastickv::parse_group(name) {
-            Some(key) => Self { key, is_group: true },
-            None => Self { key: elastickv::parse_name(name), is_group: is_cut },
+            Some(key) => Self { key, is_group: true, pattern: None },
+            None => Self { key: elastickv::parse_name(name), is_group: is_cut, pattern: None },
         }
     }
 
@@ -220,8 +230,8 @@ impl Wanted {
             return Vec::new();
         }
         let schemes = SCHEMES.iter().filter(|_| self.label().is_none());
-        let named = schemes.map(|(scheme, _)| Self { key: [scheme.as_bytes(), &self.key].concat(), is_group: false });
-        named.chain([Self { key: self.key.clone(), is_group: true }]).collect()
+        let named = schemes.map(|(scheme, _)| Self { key: [scheme.as_bytes(), &self.key].concat(), ..self.clone() });
+        named.chain([Self { is_group: true, ..self.clone() }]).collect()
     }
 
     /// The label of its rows, unless it is a key of Redis, or a raw one.
@@ -264,6 +274,9 @@ impl Wanted {
     fn is(&self, user: &UserKey) -> bool {
         let is_part = |rest: &[u8]| self.label().is_some() && matches!(rest.first(), Some(b'/' | b'#'));
         let text = elastickv::unwrapped(&user.key);
+        if let Some(pattern) = &self.pattern {
+            return patterns::matches(pattern, &text);
+        }
         let rest = user.key.strip_prefix(&self.key[..]).or_else(|| text.strip_prefix(&self.key[..]));
         rest.is_some_and(|rest| rest.is_empty() || is_part(rest) || self.is_group)
     }
@@ -276,6 +289,7 @@ impl Wanted {
             let name = match &users[..] {
                 [] => return None,
                 [one] => name(one).into_owned(),
+                _ if let Some(pattern) = &self.pattern => pattern.clone(),
                 _ if self.is_group => elastickv::group_name(&self.key),
                 _ => elastickv::name(&self.key, None),
             };

@@ -14,6 +14,7 @@ mod keys;
 mod logging;
 mod note;
 mod report;
+mod rows;
 mod run;
 mod serve;
 mod session;

@@ -1,4 +1,4 @@
-//! `keyviz-fanout top`: shows in the terminal what is unusual now, and the hottest ranges.
+//! `keyviz-fanout top`: shows in the terminal what is unusual now, and the hottest ranges or patterns.
 
 use std::{
     io::{self, BufWriter, IsTerminal, Write},
@@ -27,9 +27,9 @@ use super::{
     args::TopArgs,
     ask::{leaders, read_findings},
     client::Client,
-    failed, misused,
+    failed, misused, rows,
     view::{
-        Answer,
+        About, Answer,
         top::{Extras, Look, Style, lines_with},
     },
 };
@@ -59,17 +59,17 @@ pub(super) fn top(args: &TopArgs, config: Option<&Path>) -> Result {
     // Each look finds the session anew: one that was signed here is valid for a minute, and the one of `login` for an hour.
     let look = {
         let (daemon, config) = (args.daemon.clone(), config.map(Path::to_owned));
-        move |series| look(&Client::new(&daemon, Role::Full, config.as_deref())?, series)
+        move |wanted| look(&Client::new(&daemon, Role::Full, config.as_deref())?, wanted)
     };
-    let mut series = args.series;
+    let mut wanted = Wanted { series: args.series, by_pattern: None };
     // If this fails, the message is better off in a normal terminal.
-    let mut shown = look(series)?;
+    let mut shown = look(wanted)?;
     let (ask, asked) = mpsc::channel();
     let (answer, answers) = mpsc::channel();
     // A slow answer must not delay the keys.
     thread::spawn(move || {
-        for series in asked {
-            let _ = answer.send(look(series));
+        for wanted in asked {
+            let _ = answer.send(look(wanted));
         }
     });
     let mut screen = Screen::open()?;
@@ -81,11 +81,14 @@ pub(super) fn top(args: &TopArgs, config: Option<&Path>) -> Result {
         let key = screen.key()?;
         match key {
             Some(Key::Quit) => return Ok(0),
-            Some(Key::Next) => series = next(series),
+            Some(Key::Next) => wanted.series = next(wanted.series),
+            Some(Key::Rows) if extras.about.has_keys => wanted.by_pattern = Some(false),
+            // Only writes have patterns.
+            Some(Key::Rows) => wanted = Wanted { series: Series::Writes, by_pattern: Some(true) },
             None => {}
         }
         if key.is_some() || (!is_waiting && asked_at.elapsed() >= PERIOD) {
-            let _ = ask.send(series);
+            let _ = ask.send(wanted);
             (asked_at, is_waiting) = (Instant::now(), true);
         }
         for answer in answers.try_iter() {
@@ -101,10 +104,31 @@ pub(super) fn top(args: &TopArgs, config: Option<&Path>) -> Result {
     }
 }
 
-fn look(client: &Client, series: Series) -> Result<(Look, Extras)> {
+/// What the user has chosen to see.
+#[derive(Clone, Copy)]
+struct Wanted {
+    series: Series,
+    /// `None`: if ranges tell nothing.
+    by_pattern: Option<bool>,
+}
+
+/// Ranges are shown if there are no patterns of the present.
+fn matrix(client: &Client, Wanted { series, by_pattern }: Wanted, times: &str) -> Result<(Answer, About)> {
+    let ranges = Answer::parse(&client.get_ok(MATRIX_PATH, &format!("series={series}&{times}"))?).map_err(failed)?;
+    if series != Series::Writes || !by_pattern.unwrap_or_else(|| rows::tell_nothing(client, &ranges, times)) {
+        return Ok((ranges, About::default()));
+    }
+    let note = match rows::patterns(client, &format!("by=pattern&{times}"), &ranges) {
+        Ok((patterns, about)) if rows::are_current(&patterns, &ranges) => return Ok((patterns, about.with_note(None))),
+        Ok(_) => Some("the newest key patterns are not recorded; `keyviz-fanout status` says why".to_owned()),
+        Err(advice) => advice,
+    };
+    Ok((ranges, About::default().with_note(note)))
+}
+
+fn look(client: &Client, wanted: Wanted) -> Result<(Look, Extras)> {
     let from = Timestamp::now().as_millisecond() - SHOWN_MS;
-    let matrix = client.get_ok(MATRIX_PATH, &format!("series={series}&from_unix_ms={from}"))?;
-    let matrix = Answer::parse(&matrix).map_err(failed)?;
+    let (matrix, about) = matrix(client, wanted, &format!("from_unix_ms={from}"))?;
     let answer = read_findings(&client.get_ok(FINDINGS_PATH, "")?)?;
     let FindingsAnswer { unusual: findings, returning, restarts, .. } = answer;
     // Not every daemon knows this.
@@ -112,7 +136,10 @@ fn look(client: &Client, series: Series) -> Result<(Look, Extras)> {
     let commands = serde_json::from_slice::<CommandsAnswer>(&commands).ok();
     let times = commands.iter().flat_map(CommandsAnswer::slowest).map(|(name, ms)| (name.to_owned(), ms)).collect();
     let times_of = commands.as_ref().and_then(CommandsAnswer::only_of);
-    Ok((Look { findings, leaders: leaders(client, &matrix), matrix }, Extras { times, times_of, returning, restarts }))
+    Ok((
+        Look { findings, leaders: leaders(client, &matrix), matrix },
+        Extras { times, times_of, returning, restarts, about },
+    ))
 }
 
 fn next(series: Series) -> Series {
@@ -124,6 +151,7 @@ fn next(series: Series) -> Series {
 enum Key {
     Quit,
     Next,
+    Rows,
 }
 
 /// The whole terminal, until this is dropped.
@@ -178,6 +206,7 @@ impl Screen {
             KeyCode::Char('c') if key.modifiers.contains(KeyModifiers::CONTROL) => Some(Key::Quit),
             KeyCode::Char('q') | KeyCode::Esc => Some(Key::Quit),
             KeyCode::Char('s') => Some(Key::Next),
+            KeyCode::Char('r') => Some(Key::Rows),
             _ => None,
         })
     }

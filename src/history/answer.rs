@@ -136,6 +136,8 @@ pub(crate) struct Answer {
     pub(crate) roster: Roster,
     /// Up to this time, the counts of user keys are stored writes and not requests. Unix milliseconds.
     pub(crate) stored_writes_until: Option<i64>,
+    /// For each column of the hottest keys or patterns, whether its total is from the nodes' metrics.
+    pub(crate) measured: Vec<bool>,
 }
 
 impl Answer {
@@ -143,6 +145,7 @@ impl Answer {
     pub(crate) fn only_requests(mut self) -> Self {
         if let Some(until) = self.stored_writes_until.take() {
             self.table = self.table.only(until + self.step_ms.unwrap_or(1)..i64::MAX);
+            self.measured.drain(..self.measured.len().saturating_sub(self.table.ends.len()));
         }
         self
     }
@@ -222,6 +225,10 @@ impl Store {
             leaders: self.leaders_in(&table, step_ms)?,
             stored_writes_until: stored_writes_until
                 .filter(|until| table.ends.first().is_some_and(|first| first - step_ms < *until)),
+            measured: match (&folding, rows) {
+                (Some(_), Rows::Hottest(_)) => self.measured(&table, step_ms)?,
+                _ => Vec::new(),
+            },
             roster,
             table,
         })

@@ -54,6 +54,8 @@ words! {
         Patterns = "patterns",
         /// The attempts to write a hot key beyond its requests, because writes collided.
         Repeated = "repeated",
+        /// How many windows of the keys have their total from the nodes' metrics, and how many only from samples.
+        Measured = "measured",
         /// Requests by command, result and time. See [`commands`](crate::commands).
         Commands = "commands",
         /// What requests cost, and how the nodes are doing. See [`signals`](crate::signals).
@@ -63,7 +65,7 @@ words! {
 
 impl Counted {
     /// The series with user keys. One daemon asks the nodes for them, and only with `history.hot_keys`.
-    pub(crate) const OF_KEYS: [Self; 3] = [Self::Keys, Self::Patterns, Self::Repeated];
+    pub(crate) const OF_KEYS: [Self; 4] = [Self::Keys, Self::Patterns, Self::Repeated, Self::Measured];
 
     /// Whether it is one of the nodes' own series.
     pub(super) fn is_matrix(self) -> bool {

@@ -7,6 +7,7 @@ use std::{
     sync::Arc,
 };
 
+use super::{Counted, HistoryError, Rows, Store, Wanted};
 use crate::{
     elastickv::Kind,
     matrix::{RowMeta, Table},
@@ -42,6 +43,33 @@ pub(super) fn counts_stored_writes(table: &Table) -> Option<i64> {
     rows.filter_map(|(row, _)| table.counts(row).iter().rposition(|count| *count > 0))
         .max()
         .map(|last| table.ends[last])
+}
+
+/// The rows of [`Counted::Measured`].
+const MEASURED: &str = "windows:measured";
+const ESTIMATED: &str = "windows:estimated";
+
+/// A column of [`Counted::Measured`], for one window of the keys.
+pub(crate) fn measured_window(end: i64, nodes: Vec<u32>, is_measured: bool) -> Table {
+    let bucket_id = if is_measured { MEASURED } else { ESTIMATED }.to_owned();
+    Table::column(end, nodes, [(RowMeta { bucket_id, ..RowMeta::default() }, 1)])
+}
+
+impl Store {
+    /// For each column of keys or patterns, whether the nodes' metrics have measured the requests of all its windows. Earlier versions
+    /// never used them. A column without writes needs none.
+    pub(super) fn measured(&mut self, keys: &Table, step_ms: i64) -> Result<Vec<bool>, HistoryError> {
+        let (Some(&first), Some(&last)) = (keys.ends.first(), keys.ends.last()) else { return Ok(Vec::new()) };
+        let (from_unix_ms, to_unix_ms) = (Some(first - step_ms + 1), Some(last + 1));
+        let wanted = Wanted { from_unix_ms, to_unix_ms, min_step_ms: step_ms, ..Wanted::all(Counted::Measured, last) };
+        let windows = self.answer(&wanted, Rows::All, &mut ())?.table;
+        let has = |name: &str, end: &i64| {
+            let row = windows.rows.iter().position(|meta| meta.bucket_id == name);
+            row.zip(windows.ends.binary_search(end).ok()).is_some_and(|(row, column)| windows.counts(row)[column] > 0)
+        };
+        let columns = keys.ends.iter().zip(keys.column_totals());
+        Ok(columns.map(|(end, total)| total == 0 || has(MEASURED, end) && !has(ESTIMATED, end)).collect())
+    }
 }
 
 /// How hot each key was at its hottest time: its part of all requests in a column, in millionths. A key that is hot for some

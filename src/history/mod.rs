@@ -49,7 +49,7 @@ pub(crate) use file::{Counted, HistoryError, Store, file_size};
 pub(crate) use inventory::{Fingerprint, Inventory};
 #[cfg(test)]
 pub(crate) use inventory::{Progress, Quality, better_columns};
-pub(crate) use keys::{is_key, other_keys};
+pub(crate) use keys::{is_key, measured_window, other_keys};
 pub(crate) use leaders::Leader;
 pub(crate) use nodes::{Event, NodeEventKind, Recorded, Roster};
 pub(crate) use note_set::{NOTE_IDS, NoteSet, Notes, UserNote};

@@ -12,7 +12,8 @@ use tide::http::{
 
 use crate::words::words;
 
-/// For a day of 1,024 ranges (18.9 MB), see `docs/benchmarks.md`. Higher levels take more time than they save at 20 Mbit/s.
+/// Fast levels, because a client waits until a whole answer is compressed. `docs/benchmarks.md` has what they make of a day of 1,024
+/// ranges.
 const ZSTD_LEVEL: i32 = 1;
 const GZIP_LEVEL: i32 = 2;
 

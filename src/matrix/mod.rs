@@ -20,6 +20,7 @@ mod identities;
 mod memory;
 mod query;
 mod table;
+mod unit;
 
 use std::str::FromStr;
 
@@ -38,6 +39,7 @@ pub use query::{
     selected_nodes,
 };
 pub(crate) use table::{Cells, Note, Sum, Table, TableBuilder, keep_hottest, sum, to_f64, to_notes};
+pub(crate) use unit::Unit;
 
 use crate::{elastickv::Place, words::words};
 

@@ -27,6 +27,16 @@ pub(super) fn covers(wider: &str, pattern: &str) -> bool {
     wider != pattern && matches(wider, pattern.as_bytes())
 }
 
+/// Whether some key matches both. If both have a star, anything can stand between their starts and their ends.
+pub(super) fn overlap(a: &str, b: &str) -> bool {
+    let ends = |pattern: &'_ str| Some((pattern.find('*')?, pattern.rfind('*')? + 1));
+    let (Some((start_a, end_a)), Some((start_b, end_b))) = (ends(a), ends(b)) else {
+        return matches(a, b.as_bytes()) || matches(b, a.as_bytes());
+    };
+    (a.starts_with(&b[..start_b]) || b.starts_with(&a[..start_a]))
+        && (a.ends_with(&b[end_b..]) || b.ends_with(&a[end_a..]))
+}
+
 /// Appends `text` to a pattern. Stars with only punctuation between them become one, because nobody wants to read `*.*.*.*`, and the
 /// number of parts can vary. Brackets stay, so that they remain pairs.
 pub(super) fn push(pattern: &mut String, text: &str) {

@@ -4,6 +4,7 @@ use std::{cmp::Reverse, sync::Arc};
 
 use bytes::Bytes;
 use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 
 use super::{
     coverage::{Coverage, Made, who_answers},
@@ -12,7 +13,7 @@ use super::{
 use crate::{
     elastickv,
     history::{Counted, History, is_key},
-    matrix::{HotKeysQuery, MAX_ROWS, MatrixQuery, RowMeta, RowName, Table, sum},
+    matrix::{HotKeysQuery, MAX_ROWS, MatrixQuery, RowMeta, RowName, Table, Unit, sum},
     nodes::{Answers, Context},
     questions::{HotKeys, UserKey},
 };
@@ -41,12 +42,25 @@ pub(crate) async fn recorded_keys(
     Ok(json.await.map(|json| memory.hold(vec![json.into()])))
 }
 
-/// The hot keys of a row in a time range, from the history, and the nodes that have counted them. `None` if nothing is recorded there.
+/// What is known about hot keys from the history.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct AboutKeys {
+    /// The nodes that have counted them.
+    pub(crate) coverage: Coverage,
+    /// What `requests` count.
+    pub(crate) unit: Option<Unit>,
+    /// Up to this time, an earlier version has recorded stored writes. They are left out if the time also has requests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) stored_writes_until_unix_ms: Option<i64>,
+}
+
+/// The hot keys of a row in a time range, from the history. `None` if nothing is recorded there.
 pub(crate) async fn recorded_hot_keys(
     context: &Context,
     history: &Arc<History>,
     query: HotKeysQuery,
-) -> Result<Option<(HotKeys, Coverage)>, NotReserved> {
+) -> Result<Option<(HotKeys, AboutKeys)>, NotReserved> {
     let times = query.times.unwrap_or_default();
     let (answer, _memory) = read(context, history, Counted::Keys, times, (MAX_ROWS, 8)).await?;
     let range = if query.row.counts_its_range() {
@@ -57,9 +71,15 @@ pub(crate) async fn recorded_hot_keys(
     };
     let snapshot = Arc::clone(&context.snapshot);
     let found = context.compute(move || {
-        let keys = hot_keys_of_row(&query, &answer.table, range.as_ref())?;
-        let coverage = Coverage::new(&answer, Made::Keys, &snapshot, &keys.fanout, times.1);
-        Some((keys, coverage))
+        let stored_writes_until_unix_ms = answer.stored_writes_until;
+        let earlier = stored_writes_until_unix_ms.and_then(|_| hot_keys_of_row(&query, &answer.table, range.as_ref()));
+        let coverage = Coverage::new(&answer, Made::Keys, &snapshot, &Answers::<()>::nobody().into_block(), times.1);
+        let answer = answer.only_requests();
+        let (keys, unit) = match hot_keys_of_row(&query, &answer.table, range.as_ref()) {
+            Some(keys) => (keys, Unit::of_keys(&answer.measured).of_row(query.row.label.as_deref())),
+            None => (earlier?, Unit::StoredWrites),
+        };
+        Some((keys, AboutKeys { coverage, unit: Some(unit), stored_writes_until_unix_ms }))
     });
     Ok(found.await)
 }

@@ -279,6 +279,7 @@ pub(crate) fn encode(
     coverage: &Coverage,
 ) -> Vec<u8> {
     let earlier = answer.stored_writes_until.map(|until| format!(",\"stored_writes_until_unix_ms\":{until}"));
+    let measured = query.by_key.then(|| format!(",\"column_measured\":{}", json!(answer.measured)));
     let extras = Extras {
         generated_at: &Timestamp::now().to_string(),
         identity: query.identity,
@@ -286,6 +287,7 @@ pub(crate) fn encode(
         more: &(about_history(answer, coverage)
             + if query.by_key { ",\"approximate\":true" } else { "" }
             + if query.by_key && earlier.is_none() { ",\"unit\":\"requests\"" } else { "" }
+            + &measured.unwrap_or_default()
             + &earlier.unwrap_or_default()),
     };
     let (table, step_ms, rows_dropped) = (&answer.table, answer.step_ms, answer.rows_dropped);

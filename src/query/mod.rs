@@ -17,9 +17,9 @@ pub(crate) use commands::{CommandsAnswer, commands_answer, recorded_commands};
 pub(crate) use coverage::{Coverage, Made, who_answers};
 pub use findings::{FINDINGS_PATH, Findings, FindingsAnswer, FindingsQuery, Hottest, Restarts};
 pub(crate) use findings::{Looked, cluster_findings, look};
-pub(crate) use hot_keys::{recorded_hot_keys, recorded_keys};
+pub(crate) use hot_keys::{AboutKeys, recorded_hot_keys, recorded_keys};
 #[cfg(test)]
 pub(crate) use matrix::encode;
 pub(crate) use matrix::{Asked, NoRecorded, NotReserved, about_history, read, recorded_matrix, reserve};
-pub(crate) use patterns::recorded_patterns;
+pub(crate) use patterns::{read_patterns, recorded_patterns};
 pub(crate) use signals::{SIGNALS_PATH, recorded_signals};

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     elastickv::{self, Estimate, Load, Totals},
-    history::{Counted, History, HistoryError, Rows, Store, Wanted, other_keys},
+    history::{Counted, History, HistoryError, Rows, Store, Wanted, measured_window, other_keys},
     matrix::{HotKeysQuery, MAX_ROWS, RowMeta, RowName, Table},
     nodes::{Caller, Context, Node, NodeReport, Snapshot, TOLERANCE_MS},
     patterns::Sampled,
@@ -89,6 +89,7 @@ pub(super) async fn record_hot_keys(
             let estimate = elastickv::estimate(&loads, sample_rate.unwrap_or(1), totals.as_ref());
             let [requests, repeated] = tables(end, &nodes, &estimate, &owners);
             store.add(Counted::Keys, step_ms, &requests, &[])?;
+            store.add(Counted::Measured, step_ms, &measured_window(end, nodes.clone(), totals.is_some()), &[])?;
             if !repeated.rows.is_empty() {
                 store.add(Counted::Repeated, step_ms, &repeated, &[])?;
             }

@@ -19,6 +19,7 @@ fn a_hot_key_of_a_real_application_is_recorded_and_named() {
     let warnings = replay.warnings();
     assert!(names(apps.scenario("limiter"), warnings.first()), "{warnings:?}");
     assert_eq!(warnings[0]["leader"], "n2");
+    assert_eq!(replay.get("matrix?by=pattern")["column_measured"].as_array().unwrap().last().unwrap(), true);
     assert_eq!(replay.get("commands")["nodes"], serde_json::json!(["n1", "n2", "n3"]));
 }
 
@@ -29,6 +30,10 @@ fn a_node_that_hides_its_metrics_is_missing_from_the_commands() {
     replay.hide_metrics("n3");
     replay.play_until(scenario.from_unix_ms + 5 * apps.step_ms());
     assert_eq!(replay.get("commands")["missing_nodes"], serde_json::json!(["n3"]));
+    // n2 leads.
+    replay.hide_metrics("n2");
+    replay.play_until(scenario.from_unix_ms + 9 * apps.step_ms());
+    assert_eq!(replay.get("matrix?by=pattern")["column_measured"].as_array().unwrap().last().unwrap(), false);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //! `picture` draws it. All text from outside goes through `markup`.
 
 mod markup;
+mod patterns;
 mod picture;
 mod story;
 #[cfg(test)]
@@ -112,7 +113,7 @@ pub(crate) async fn report(
     history: Option<&Arc<History>>,
     (finding, all): (Finding, FindingsAnswer),
     notes: Option<Vec<UserNote>>,
-    is_picture: bool,
+    (is_picture, may_see_keys): (bool, bool),
 ) -> Result<String, NoMatrix> {
     /// How many windows before and after the finding are told at least.
     const AROUND: i64 = 15;
@@ -140,10 +141,26 @@ pub(crate) async fn report(
     let others = all.unusual.findings.into_iter().filter(is_then).collect();
     let returning = all.returning.into_iter().map(|one| one.finding).filter(is_then).collect();
     let notes = notes.map(|notes| notes.into_iter().filter(|note| (from..to).contains(&note.unix_ms)).collect());
+    let by_pattern = match history.filter(|_| may_see_keys && !is_picture) {
+        Some(history) => patterns::of_finding(context, history, from..to, finding.since_unix_ms..until).await,
+        None => None,
+    };
     let text = context.compute(move || {
         let keys = keys.map(|keys| keys.table.to_merged(Series::Writes, keys.step_ms, usize::MAX));
-        let story =
-            Story { finding, others, returning, traffic, keys, leaders, events, coverage, notes, commands, now_ms };
+        let story = Story {
+            finding,
+            others,
+            returning,
+            traffic,
+            keys,
+            leaders,
+            events,
+            coverage,
+            notes,
+            commands,
+            by_pattern,
+            now_ms,
+        };
         if is_picture { story.svg() } else { story.markdown() }
     });
     Ok(text.await)

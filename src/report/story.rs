@@ -44,6 +44,8 @@ pub(crate) struct Story {
     pub(crate) notes: Option<Vec<UserNote>>,
     /// What clients asked for. `None` if that is not known.
     pub(crate) commands: Option<Commands>,
+    /// The picture of the key patterns. `None` if they are not recorded, or if the reader may not see them.
+    pub(crate) by_pattern: Option<String>,
     /// When the report is made, Unix milliseconds.
     pub(crate) now_ms: i64,
 }
@@ -63,6 +65,9 @@ impl Story {
             "## What happened".to_owned(),
             self.timeline(&curve),
         ];
+        if let Some(picture) = &self.by_pattern {
+            blocks.extend(["## What applications wrote".to_owned(), block("text", picture)]);
+        }
         let comes_back = if finding.until_unix_ms.is_some() { " if it comes back" } else { "" };
         blocks.extend((!finding.advice.is_empty()).then(|| format!("## What helps{comes_back}")));
         for advice in &finding.advice {

@@ -44,6 +44,7 @@ fn story(finding: Finding, traffic: Merged) -> Story {
         coverage: Coverage::default(),
         notes: Some(Vec::new()),
         commands: None,
+        by_pattern: None,
         now_ms: START + 100 * MINUTE,
     }
 }

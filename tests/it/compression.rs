@@ -75,9 +75,10 @@ fn a_large_answer_is_compressed_on_request_and_has_the_same_content() {
         for encoding in ["gzip", "zstd"] {
             let answer = ask(encoding);
             assert_eq!((answer.status, answer.header("Content-Encoding")), (200, Some(encoding)), "{path}");
-            for name in ["Vary", "Content-Type", "Cache-Control", "X-Keyviz-Responded"] {
+            for name in ["Vary", "Content-Type", "Cache-Control"] {
                 assert_eq!(answer.header(name), expected.header(name), "{path}: {name}");
             }
+            assert_eq!(answer.header("X-Keyviz-Responded").is_some(), path == "matrix");
             let json: Value = serde_json::from_slice(&plain(&answer)).unwrap();
             assert_eq!(json.pointer(rows).unwrap(), expected.json().pointer(rows).unwrap(), "{path}");
             assert!(answer.body.len() * 2 < expected.body.len(), "{path}: {} bytes", answer.body.len());

@@ -67,6 +67,7 @@ mod openapi;
 mod oracle;
 mod page;
 mod passing_faults;
+mod patterns;
 mod peer_answer_oracle;
 mod peer_answer_properties;
 mod prefix;

@@ -176,7 +176,9 @@ fn a_table_names_the_range_that_is_hot_now_if_another_one_is_first() {
     answer["rows"][1]["values"][5] = json!(9_010);
     let shown = table(&answer);
     assert!(
-        shown.ends_with("\nhottest at 09:10:50: Redis keys, tables, objects and queues (route:2:redis#0), 901/s\n"),
+        shown.ends_with(
+            "\nhottest at 09:10:50: Redis keys, tables, objects and queues (route:2:redis#0), 901 stored writes/s\n"
+        ),
         "{shown}"
     );
 }

@@ -6,11 +6,15 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
-use super::text::{clock, instant, plural, thousands, unlisted};
+use super::{
+    About,
+    text::{clock, instant, plural, thousands, unlisted},
+};
 use crate::{
-    elastickv::Place,
-    matrix::{Series, sum},
+    elastickv::{PATTERN_ROW, Place, REST_ROW},
+    matrix::{Unit, sum},
     nodes::{FanoutBlock, Reason, Role, Warning},
+    patterns::SharedPrefix,
     query::Coverage,
     text::escape,
 };
@@ -140,10 +144,13 @@ impl Answer {
         self.rows.iter().flat_map(|row| &row.values).copied().max().unwrap_or_default()
     }
 
-    /// The rows with traffic in these columns, the hottest first. Those that have mostly bookkeeping come last.
+    /// The rows with traffic in these columns, the hottest first. Those that have mostly bookkeeping come last, and so does the
+    /// rest of the patterns.
     pub(super) fn hottest(&self, columns: &Range<usize>) -> Vec<&Row> {
         let mut rows: Vec<_> = self.rows.iter().filter(|row| row.sum_of(columns) > 0).collect();
-        rows.sort_by_cached_key(|row| (self.is_bookkeeping(row, columns), Reverse(row.sum_of(columns))));
+        rows.sort_by_cached_key(|row| {
+            (self.is_bookkeeping(row, columns) || row.bucket_id == REST_ROW, Reverse(row.sum_of(columns)))
+        });
         rows
     }
 
@@ -172,7 +179,8 @@ impl Answer {
     }
 
     /// The lines above a view: what is shown, and what is missing or wrong.
-    pub(super) fn summary(&self, coverage: &Coverage) -> Vec<String> {
+    pub(super) fn summary(&self, about: &About) -> Vec<String> {
+        let coverage = &about.coverage;
         let view = match (&self.fanout, coverage.count()) {
             // Nobody is asked about times that are recorded completely.
             (Some(FanoutBlock { expected: 0, .. }), None) => "cluster view, from the history".to_owned(),
@@ -186,17 +194,24 @@ impl Answer {
         let (rows, columns, max) = (self.rows.len(), self.column_unix_ms.len(), thousands(&self.max()));
         let series = escape(&self.series);
         let headline = format!("{rows} rows × {columns} columns · series {series} · max = {max} · {view}");
-        [headline].into_iter().chain(self.counted().map(str::to_owned)).chain(warnings_with(self, coverage)).collect()
+        let meaning = about.meaning(self, 0..columns).map(str::to_owned);
+        let lines = [headline].into_iter().chain(meaning).chain(warnings_with(self, coverage));
+        lines.chain(about.notes()).chain(self.shared_prefix().legend()).collect()
     }
 
-    /// What the series counts. The numbers are not requests of clients, and most reads are not counted at all.
-    pub(super) fn counted(&self) -> Option<&'static str> {
-        Some(match self.series.parse().ok()? {
-            Series::Writes => "writes of stored keys, not requests: one SET has up to 12",
-            Series::Reads => "reads: only GET, LRANGE, GetItem, Query, and 2 for each SET, INCR and HSET",
-            Series::WriteBytes => "bytes written: the lengths of stored keys and their values",
-            Series::ReadBytes => "bytes read: the lengths of the keys, not of the values",
-        })
+    /// Whether the rows are keys or patterns. Unlike ranges, neighbours then have nothing to do with each other.
+    pub(super) fn has_named_rows(&self) -> bool {
+        self.rows.iter().any(|row| [PATTERN_ROW, "key:", REST_ROW].iter().any(|start| row.bucket_id.starts_with(start)))
+    }
+
+    pub(super) fn shared_prefix(&self) -> SharedPrefix {
+        SharedPrefix::of(self.rows.iter().map(Row::place))
+    }
+
+    /// The names of some rows, without what all of them begin with.
+    pub(super) fn names(&self, rows: &[&Row]) -> Vec<String> {
+        let prefix = self.shared_prefix();
+        rows.iter().map(|row| prefix.name(row.place())).collect()
     }
 }
 
@@ -210,6 +225,11 @@ impl Row {
             end: &self.end,
             bookkeeping: self.bookkeeping,
         }
+    }
+
+    /// Whether it is only estimated, although others have this `unit`.
+    pub(super) fn is_estimate(&self, unit: Option<Unit>) -> bool {
+        unit.is_some_and(|unit| unit.of_row(self.label.as_deref()) != unit)
     }
 
     /// The sum of all cells, at most `u64::MAX`.

@@ -9,14 +9,19 @@ use super::{
     heatmap::{Glyph, Options, Painter, halves, paint, plot},
     text::{instant, lines, moment, span},
 };
-use crate::{compare::Change, findings::per_second, matrix::Series, query::Coverage, text::escape};
+use crate::{
+    compare::{Change, arranged, with_unit},
+    matrix::{Series, Unit},
+    query::Coverage,
+    text::escape,
+};
 
 /// How many changes are listed. Below them, there must be space for the picture.
 const SHOWN: usize = 12;
 
 /// The daemon's answer.
 pub(in crate::cli) struct Comparison {
-    matrix: Answer,
+    pub(in crate::cli) matrix: Answer,
     more: More,
 }
 
@@ -29,6 +34,10 @@ struct More {
     rate: Option<f64>,
     rate_before: Option<f64>,
     changes: Vec<Change>,
+    /// Unknown if patterns are not recorded at both times, or if the session may not see them.
+    pattern_changes: Option<Vec<Change>>,
+    /// That of the rows. Earlier daemons compare only ranges.
+    unit: Option<Unit>,
     /// The nodes at both times. Earlier daemons don't tell.
     #[serde(default)]
     coverage: Coverage,
@@ -49,15 +58,25 @@ impl Comparison {
 
     /// Whether something is known about both times.
     pub(in crate::cli) fn is_known(&self) -> bool {
-        self.more.rate.is_some() || !self.more.changes.is_empty()
+        self.more.rate.is_some() || !self.changes().is_empty()
+    }
+
+    pub(in crate::cli) fn knows_patterns(&self) -> bool {
+        self.more.pattern_changes.is_some()
+    }
+
+    fn changes(&self) -> Vec<Change> {
+        let More { changes, pattern_changes, .. } = &self.more;
+        pattern_changes.as_ref().map_or_else(|| changes.clone(), |more| arranged([&changes[..], more].concat()))
     }
 
     /// What has changed, the most important change first.
     pub(in crate::cli) fn list(&self) -> Vec<String> {
-        let More { shift_ms, rate, rate_before, changes, .. } = &self.more;
+        let (More { shift_ms, rate, rate_before, unit, .. }, changes) = (&self.more, self.changes());
         let series = self.matrix.series.parse::<Series>().unwrap_or_default();
+        let unit = unit.unwrap_or(Unit::of_ranges(series));
         let [rate, rate_before] = [rate, rate_before]
-            .map(|rate| rate.map_or_else(|| "incomplete".to_owned(), |rate| per_second(rate, series)));
+            .map(|rate| rate.map_or_else(|| "incomplete".to_owned(), |rate| with_unit(rate, series, unit)));
         let ends = &self.matrix.column_unix_ms;
         let [from, to] = [ends.first(), ends.last()].map(|end| moment(end.copied().unwrap_or_default()));
         let earlier = span(shift_ms.unsigned_abs() / 1000);
@@ -93,6 +112,7 @@ impl Comparison {
             lines.truncate(1);
         }
         lines.splice(1..1, self.nodes());
+        lines.extend(self.matrix.shared_prefix().legend());
         let columns = 0..self.matrix.column_unix_ms.len();
         let largest = (0..self.matrix.rows.len()).flat_map(|row| columns.clone().map(move |column| (row, column)));
         let largest = largest.filter_map(|(row, column)| Some(self.counts(row, column)?.difference())).max();
@@ -117,8 +137,11 @@ impl Comparison {
         let Some(counts) = known.max_by_key(|counts| (counts.difference(), counts.now)) else { return UNKNOWN };
         let level = painter.level(counts.difference(), MORE.len());
         let Counts { now, before } = counts;
-        // One request can write twelve stored keys, so one more or less is chance.
-        let is_usual = |less: u64, more: u64| more / 3 * 2 <= less || (more - less).saturating_pow(2) / 12 <= more;
+        // One request can write twelve stored keys, so one more or less is chance. Patterns are counted in samples of 16 requests,
+        // and three standard deviations are chance.
+        let is_sampled = matches!(self.more.unit, Some(Unit::Requests | Unit::EstimatedRequests));
+        let chance = if is_sampled { 16 * 9 } else { 12 };
+        let is_usual = |less: u64, more: u64| more / 3 * 2 <= less || (more - less).saturating_pow(2) / chance <= more;
         match now.cmp(&before) {
             _ if now == 0 && before == 0 => NONE,
             Ordering::Greater if !is_usual(before, now) => MORE[level],
@@ -194,7 +217,7 @@ mod tests {
     #[test]
     fn the_picture_has_a_character_for_each_change() {
         assert_snapshot!(picture(false), @"
-        writes from 1970-01-01 00:01 UTC to 1970-01-01 00:11 UTC: 4/s, 1m 0s earlier 4/s
+        writes from 1970-01-01 00:01 UTC to 1970-01-01 00:11 UTC: 4 stored writes/s, 1m 0s earlier 4 stored writes/s
         > all k… |.++###-===?
                  |==.++###-=?
         all keys |-===.++###?
@@ -208,7 +231,7 @@ mod tests {
     #[test]
     fn the_picture_has_a_colour_for_each_change() {
         assert_snapshot!(picture(true), @"
-        writes from 1970-01-01 00:01 UTC to 1970-01-01 00:11 UTC: 4/s, 1m 0s earlier 4/s
+        writes from 1970-01-01 00:01 UTC to 1970-01-01 00:11 UTC: 4 stored writes/s, 1m 0s earlier 4 stored writes/s
         > all k… │␛[38;5;240;49m▀␛[38;5;180;48;5;240m▀␛[38;5;215;48;5;180m▀␛[38;5;208;48;5;215m▀␛[38;5;202;48;5;208m▀␛[38;5;110;48;5;202m▀␛[38;5;74;48;5;110m▀␛[38;5;33;48;5;74m▀␛[38;5;27;48;5;33m▀␛[38;5;27;49m▄␛[39;49m?
                  │␛[38;5;27;48;5;33m▀␛[38;5;27;49m▄␛[38;5;240;49m▀␛[38;5;180;48;5;240m▀␛[38;5;215;48;5;180m▀␛[38;5;208;48;5;215m▀␛[38;5;202;48;5;208m▀␛[38;5;110;48;5;202m▀␛[38;5;74;48;5;110m▀␛[38;5;33;48;5;74m▀␛[39;49m?
         all keys │␛[38;5;74;48;5;110m▀␛[38;5;33;48;5;74m▀␛[38;5;27;48;5;33m▀␛[38;5;27;49m▄␛[38;5;240;49m▀␛[38;5;180;48;5;240m▀␛[38;5;215;48;5;180m▀␛[38;5;208;48;5;215m▀␛[38;5;202;48;5;208m▀␛[38;5;110;48;5;202m▀␛[39;49m?

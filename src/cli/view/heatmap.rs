@@ -1,15 +1,15 @@
-//! The matrix as a picture in the terminal. Rows are key ranges, columns are time, and the colour scale is logarithmic.
+//! The matrix as a picture in the terminal. Rows are key ranges or patterns, columns are time, and the colour scale is logarithmic.
 //!
 //! If several cells share one place, the largest count is shown. So even a hotspot of a single cell is visible.
 
 use std::{io, ops::Range, ptr, time::Duration};
 
 use super::{
+    about::About,
     answer::{Answer, Row},
     text::{clock, date, fit, key, round, shorten, thousands, to_f64},
 };
-use crate::query::Coverage;
-use crate::text::escape;
+use crate::patterns::{SharedPrefix, shortened};
 
 /// How to draw.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,18 +40,18 @@ const MAX_STRETCH: usize = 8;
 
 /// Writes the summary, the picture and its legend.
 pub fn render(answer: &Answer, options: &Options, out: &mut impl io::Write) -> io::Result<()> {
-    render_with(answer, &Coverage::default(), *options, out)
+    render_with(answer, &About::default(), *options, out)
 }
 
-/// Like [`render`], with the nodes that are in an answer from the history.
+/// Like [`render`], with all else that is known.
 pub(in crate::cli) fn render_with(
     answer: &Answer,
-    coverage: &Coverage,
+    about: &About,
     options: Options,
     out: &mut impl io::Write,
 ) -> io::Result<()> {
     let width = usize::from(options.width);
-    let mut lines: Vec<_> = answer.summary(coverage).iter().map(|line| shorten(line, width).into_owned()).collect();
+    let mut lines: Vec<_> = answer.summary(about).iter().map(|line| shorten(line, width).into_owned()).collect();
     if answer.max() == 0 {
         lines.push("no traffic in this range".to_owned());
     } else {
@@ -61,7 +61,7 @@ pub(in crate::cli) fn render_with(
             painter.glyph(pixel(upper), lower.map(pixel).unwrap_or_default())
         }));
         lines.push(painter.legend());
-        lines.push(shorten(&notes(answer, &painter), width).into_owned());
+        lines.push(shorten(&notes(answer, about, &painter), width).into_owned());
     }
     lines.iter().try_for_each(|line| writeln!(out, "{line}"))
 }
@@ -75,7 +75,7 @@ pub(super) fn plot(
     glyph: impl Fn(&Range<usize>, Option<&Range<usize>>, &Range<usize>) -> Glyph,
 ) -> Vec<String> {
     let (width, height) = (usize::from(options.width), usize::from(options.height));
-    let gutter = (width / 3).min(28);
+    let gutter = if answer.has_named_rows() { (width * 2 / 5).min(44) } else { (width / 3).min(28) };
     let columns = spans(answer.column_unix_ms.len(), width.saturating_sub(gutter + 2).max(8), MAX_STRETCH);
     let room = height.saturating_sub(above + LINES_BELOW).max(MIN_PLOT);
     let mut lines = picture(answer, painter, &columns, (room, gutter), glyph);
@@ -103,18 +103,26 @@ fn picture(
 ) -> Vec<String> {
     // With colours, one character shows two rows: the upper and the lower half of a block.
     let (rows_per_line, edge) = if painter.colour { (2, '│') } else { (1, '|') };
+    // Two patterns in one line would be a row that does not exist. So each gets a line, even if the picture then scrolls.
+    let room = if answer.has_named_rows() { answer.rows.len() } else { room };
     let rows = spans(answer.rows.len(), room * rows_per_line, rows_per_line);
     let lines = rows.chunks(rows_per_line).enumerate();
     let labelled = if answer.rows.len() > lines.len() { 2 } else { 1 };
     let mut hottest = answer.hottest(&(0..answer.column_unix_ms.len()));
     hottest.truncate((answer.rows.len() / 8).clamp(1, MAX_HOTTEST));
-    let line = |(line, rows): (usize, &[Range<usize>])| {
+    let prefix = answer.shared_prefix();
+    let label = |(line, rows): (usize, &[Range<usize>])| {
         let shown = &answer.rows[rows[0].start..rows[rows.len() - 1].end];
-        let label = match hottest.iter().find(|hot| shown.iter().any(|row| ptr::eq(row, **hot))) {
-            Some(hot) => format!("> {}", first_key(hot)),
-            None if line.is_multiple_of(labelled) => first_key(&shown[0]),
-            None => String::new(),
-        };
+        match hottest.iter().find(|hot| shown.iter().any(|row| ptr::eq(row, **hot))) {
+            Some(hot) => (true, first_key(hot, &prefix)),
+            None if line.is_multiple_of(labelled) => (false, first_key(&shown[0], &prefix)),
+            None => (false, String::new()),
+        }
+    };
+    let (is_hot, names): (Vec<_>, Vec<_>) = lines.clone().map(label).unzip();
+    let [short, shorter] = [gutter, gutter.saturating_sub(2)].map(|width| shortened(&names, width));
+    let line = |(line, rows): (usize, &[Range<usize>])| {
+        let label = if is_hot[line] { format!("> {}", shorter[line]) } else { short[line].clone() };
         let glyphs = columns.iter().map(|columns| glyph(&rows[0], rows.get(1), columns));
         let line = format!("{} {edge}{}", fit(&label, gutter), paint(glyphs));
         if painter.colour { line } else { line.trim_end().to_owned() }
@@ -122,9 +130,9 @@ fn picture(
     lines.map(line).collect()
 }
 
-fn first_key(row: &Row) -> String {
+fn first_key(row: &Row, prefix: &SharedPrefix) -> String {
     let place = row.place();
-    if row.start.is_empty() || place.name().is_some() { place.text() } else { key(&row.start) }
+    if row.start.is_empty() || place.name().is_some() { prefix.name(place) } else { key(&row.start) }
 }
 
 /// One place of the picture.
@@ -292,13 +300,13 @@ fn ticks(column_unix_ms: &[i64], columns: &[Range<usize>]) -> Vec<(usize, i64)> 
 }
 
 /// What the scale counts, the date, and the meaning of the marks in the picture.
-fn notes(answer: &Answer, painter: &Painter) -> String {
+fn notes(answer: &Answer, about: &About, painter: &Painter) -> String {
     let per = match answer.step_ms.and_then(|millis| u64::try_from(millis).ok()) {
         Some(millis) => humantime::format_duration(Duration::from_millis(millis)).to_string(),
         None => "column".to_owned(),
     };
     let day = answer.column_unix_ms.last().copied().map(date).unwrap_or_default();
-    let scale = format!("{} per {per}, log scale", escape(&answer.series));
+    let scale = format!("{} per {per}, log scale", about.counted(answer, 0..answer.column_unix_ms.len()));
     let conflict = answer.rows.iter().any(|row| row.conflict).then(|| format!("{} conflict", painter.conflict_mark()));
     let is_complete = (0..answer.column_unix_ms.len()).all(|column| answer.is_complete(column));
     let incomplete = (!is_complete).then(|| format!("{} not all nodes complete", painter.incomplete_mark()));

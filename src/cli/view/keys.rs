@@ -4,11 +4,13 @@ use std::{borrow::Cow, io};
 
 use super::{
     answer::node_problems,
-    text::{self, rate, shorten, to_f64, wrap},
+    text::{self, rate, to_f64, wrap},
 };
 use crate::{
     elastickv,
-    query::Coverage,
+    matrix::Unit,
+    patterns::shortened,
+    query::AboutKeys,
     questions::{HotKeys, Shape, UserKey},
     text::escape,
 };
@@ -17,8 +19,8 @@ use crate::{
 pub(in crate::cli) const EMPTY: &str = "(empty)";
 /// The longest line if there is no terminal. Keys can have thousands of characters.
 pub(in crate::cli) const MAX_WIDTH: u16 = 240;
-/// Terminal columns of the rate and the share, with spaces.
-const NUMBERS: usize = 24;
+/// Terminal columns of the share, and the spaces between all columns.
+const NUMBERS: usize = 14;
 /// One key with so much of the requests is worth a word, even if many others have the rest.
 const MUCH: f64 = 0.2;
 /// Fewer requests don't say how they are spread.
@@ -38,8 +40,8 @@ pub(in crate::cli) struct List {
     pub(in crate::cli) times: String,
     /// How long that is, to show rates. `None` if it is not known.
     pub(in crate::cli) ms: Option<i64>,
-    /// The nodes that have counted them, if they are from the history.
-    pub(in crate::cli) coverage: Coverage,
+    /// Empty unless they are from the history.
+    pub(in crate::cli) about: AboutKeys,
 }
 
 impl List {
@@ -48,30 +50,48 @@ impl List {
         if hot_keys.total_requests.is_none() {
             hot_keys.users.iter_mut().for_each(|user| user.requests = user.count);
         }
-        Self { row: row.to_owned(), hot_keys, times, ms, coverage: Coverage::default() }
+        Self { row: row.to_owned(), hot_keys, times, ms, about: AboutKeys::default() }
+    }
+
+    /// The keys of the newest window are only from samples.
+    pub(in crate::cli) fn unit(&self) -> Unit {
+        let of_window =
+            if self.hot_keys.total_requests.is_some() { Unit::EstimatedRequests } else { Unit::StoredWrites };
+        self.about.unit.unwrap_or(of_window)
+    }
+
+    /// What shares are a part of.
+    pub(in crate::cli) fn counted(&self) -> &'static str {
+        if self.unit() == Unit::StoredWrites { "stored writes" } else { "requests" }
+    }
+
+    /// Says so if an earlier version has recorded keys of this time.
+    fn other_unit(&self) -> Option<String> {
+        let until = text::instant(self.about.stored_writes_until_unix_ms?);
+        let left_out = if self.unit() == Unit::StoredWrites { "" } else { ". That time is left out" };
+        Some(format!(
+            "until {until}, an earlier version recorded stored writes, not requests: one SET has up to 12{left_out}"
+        ))
     }
 
     pub(in crate::cli) fn lines(&self, width: usize) -> Vec<String> {
-        let Self { row, hot_keys, times, ms, coverage } = self;
+        let Self { row, hot_keys, times, ms, about: AboutKeys { coverage, .. } } = self;
         let mut lines = node_problems(&hot_keys.fanout, coverage);
         if hot_keys.degraded {
             let why = "a node was too busy to count all keys, or some keys are too long: a hot key may be missing";
             lines.push(why.to_owned());
         }
+        lines.extend(self.other_unit());
         lines.push(format!("{}: {}", escape(row), self.verdict()));
         let mut lines: Vec<_> = lines.iter().flat_map(|line| wrap(line, width)).collect();
-        let (title, counted, ms) = match (hot_keys.total_requests, ms) {
-            (Some(_), Some(_)) => ("REQUESTS/S", "requests", *ms),
-            (Some(_), None) => ("REQUESTS", "requests", None),
-            (None, _) => ("WRITES", "writes", None),
-        };
-        let mut users = hot_keys.users.iter().filter(|user| user.requests > 0).peekable();
-        if users.peek().is_some() {
-            let row = |user: &UserKey| {
-                let name = shorten(&name(user), width.saturating_sub(NUMBERS).max(12)).into_owned();
-                [name, rate(user.requests, ms), self.share(user.requests)]
-            };
-            lines.extend(text::lines(["KEY", title, "SHARE"], users.map(row), &[1, 2]));
+        let (ms, counted) = (ms.filter(|_| hot_keys.total_requests.is_some()), self.counted());
+        let title = self.unit().as_str().to_uppercase() + if ms.is_some() { "/S" } else { "" };
+        let users: Vec<_> = hot_keys.users.iter().filter(|user| user.requests > 0).collect();
+        if !users.is_empty() {
+            let names: Vec<_> = users.iter().map(|user| name(user).into_owned()).collect();
+            let names = shortened(&names, width.saturating_sub(title.len() + NUMBERS).max(12));
+            let row = |(name, user): (String, &UserKey)| [name, rate(user.requests, ms), self.share(user.requests)];
+            lines.extend(text::lines(["KEY", &title, "SHARE"], names.into_iter().zip(users).map(row), &[1, 2]));
             let note = format!("estimates for {times}: each key has at least this share of the {counted}");
             lines.extend(wrap(&note, width));
         }
@@ -95,7 +115,7 @@ impl List {
     fn verdict(&self) -> String {
         let HotKeys { total, sample_rate, users, shape, .. } = &self.hot_keys;
         let most = users.iter().map(|user| user.requests).max().unwrap_or_default();
-        let one_key = format!("one key has {} of the requests", self.share(most));
+        let one_key = format!("one key has {} of the {}", self.share(most), self.counted());
         let is_much = self.part(most) >= MUCH;
         let text = match shape {
             _ if *total == 0 && self.hot_keys.split_unix_ms.is_some() => {
@@ -117,7 +137,7 @@ impl List {
             Shape::FewKeys => "few keys: ten or fewer have at least half of the requests",
             Shape::ManyKeys => "many keys: no ten keys have half of the requests",
         };
-        text.to_owned()
+        text.replace("requests", self.counted())
     }
 }
 

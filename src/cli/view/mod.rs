@@ -3,6 +3,7 @@
 //!
 //! Names, keys and errors come from the network. So control characters in them are escaped.
 
+mod about;
 mod answer;
 pub(super) mod clients;
 pub(super) mod compare;
@@ -17,6 +18,7 @@ pub(super) mod text;
 pub mod top;
 pub mod verdict;
 
+pub(crate) use about::About;
 pub(super) use answer::warnings_with;
 pub use answer::{Answer, InvalidAnswer, Leaders, Recorded, RecordedLeader, Row, warnings};
 

@@ -1,9 +1,10 @@
-//! What `top` shows: what is unusual now, then the hottest ranges.
+//! What `top` shows: what is unusual now, then the hottest ranges or patterns.
 
 use jiff::Timestamp;
 
 use super::{
     Answer, Leaders, Row,
+    about::{About, ESTIMATE},
     answer::missing_nodes,
     findings::restarted,
     text::{ago, clock, fit, rate, shorten, span, to_f64, wrap},
@@ -11,6 +12,7 @@ use super::{
 use crate::{
     findings::{Advice, Returning},
     matrix::sum,
+    patterns::shortened,
     query::{Findings, Restarts},
     text::{escape, listed},
 };
@@ -40,8 +42,9 @@ pub enum Style {
 
 /// How many time windows the trend has.
 const TREND: usize = 12;
-/// Terminal columns of the rate, the share, the trend and the leader, with spaces.
-const OTHERS: usize = 10 + 7 + 2 + TREND + 2 + 8;
+/// Terminal columns of the share and the trend, and of the leader, with spaces.
+const OTHERS: usize = 7 + 2 + TREND;
+const LEADER: usize = 2 + 8;
 /// Characters for the trend, the lowest first.
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
@@ -61,17 +64,18 @@ pub(crate) struct Extras {
     /// What comes each day or each week.
     pub(crate) returning: Vec<Returning>,
     pub(crate) restarts: Option<Restarts>,
+    pub(crate) about: About,
 }
 
 /// The same as [`lines`], with more.
 pub(crate) fn lines_with(
     look: &Look,
-    Extras { times, times_of, returning, restarts }: &Extras,
+    Extras { times, times_of, returning, restarts, about }: &Extras,
     problem: Option<&str>,
     (width, height): (usize, usize),
     now: Timestamp,
 ) -> Vec<(Style, String)> {
-    let mut lines = vec![(Style::Title, fit(&headline(&look.matrix), width))];
+    let mut lines = vec![(Style::Title, fit(&headline(&look.matrix, about), width))];
     if !times.is_empty() {
         let times: Vec<_> = times.iter().map(|(command, ms)| format!("{} {ms:.1} ms", escape(command))).collect();
         let whose =
@@ -88,21 +92,32 @@ pub(crate) fn lines_with(
     // The hottest ranges must stay visible.
     lines.truncate(height * 2 / 3);
     lines.push((Style::Plain, String::new()));
-    lines.extend(ranges(look, width, height.saturating_sub(lines.len() + 3)));
-    lines.truncate(height.saturating_sub(2));
-    lines.extend(look.matrix.counted().map(|counted| (Style::Hint, counted.to_owned())));
-    lines.push((Style::Hint, "q: quit   s: next series".to_owned()));
+    let hints = hints(&look.matrix, about);
+    lines.extend(ranges(look, about, width, height.saturating_sub(lines.len() + 1 + hints.len())));
+    lines.truncate(height.saturating_sub(hints.len()));
+    lines.extend(hints.into_iter().map(|hint| (Style::Hint, hint)));
     lines.into_iter().map(|(style, line)| (style, shorten(&line, width).into_owned())).collect()
 }
 
-fn headline(answer: &Answer) -> String {
+/// The lines below the table.
+fn hints(answer: &Answer, about: &About) -> Vec<String> {
+    let now = answer.last_complete().map_or(0..0, |last| last..last + 1);
+    let has_estimates = answer.hottest(&now).iter().any(|row| row.is_estimate(about.unit(answer, now.clone())));
+    let estimates = has_estimates.then(|| format!("{} {}", ESTIMATE.0, ESTIMATE.1));
+    let meaning = about.meaning(answer, now).map(str::to_owned);
+    let other = if about.has_keys { "ranges" } else { "patterns" };
+    let hints = [answer.shared_prefix().legend(), meaning, estimates, about.note.clone()];
+    hints.into_iter().flatten().chain([format!("q: quit   s: next series   r: {other}")]).collect()
+}
+
+fn headline(answer: &Answer, about: &About) -> String {
     let series = escape(&answer.series);
     let nodes = answer.fanout.as_ref();
     let nodes = nodes.map_or_else(String::new, |all| format!(" · {} of {} nodes", all.responded, all.expected));
     let Some(last) = answer.last_complete() else { return format!("{series}{nodes}") };
     let total = sum(hottest(answer, last).map(|row| row.values[last]));
     let at = clock(answer.column_unix_ms[last]);
-    format!("{series}: {}/s at {at} UTC{nodes}", rate(total, answer.step_ms))
+    format!("{series}: {} {}/s at {at} UTC{nodes}", rate(total, answer.step_ms), about.counted(answer, last..last + 1))
 }
 
 /// The rows with traffic in this column, without bookkeeping.
@@ -143,28 +158,33 @@ fn wrapped(style: Style, text: &str, mark: &str, width: usize) -> impl Iterator<
     lines.map(move |(nth, line)| (style, format!("{} {line}", if nth == 0 { mark } else { " " })))
 }
 
-/// The ranges with the highest rates in the newest complete column.
-fn ranges(Look { matrix, leaders, .. }: &Look, width: usize, count: usize) -> Vec<(Style, String)> {
+/// The rows with the highest rates in the newest complete column.
+fn ranges(Look { matrix, leaders, .. }: &Look, about: &About, width: usize, count: usize) -> Vec<(Style, String)> {
     let Some(last) = matrix.last_complete() else { return vec![(Style::Plain, "No data yet.".to_owned())] };
     let first = (last + 1).saturating_sub(TREND);
-    let keys = width.saturating_sub(OTHERS).max(12);
+    let (unit, rates) = (about.unit(matrix, last..last + 1), format!("{}/s", about.counted(matrix, last..last + 1)));
+    let (numbers, of_leader) = ((rates.len() + 1).max(10), if about.has_keys { 0 } else { LEADER });
+    let keys = width.saturating_sub(numbers + OTHERS + of_leader).max(12);
     let shown_ms = matrix.step_ms.unwrap_or_default().unsigned_abs().saturating_mul((last + 1 - first) as u64);
     let trend = fit(&format!("last {}", span(shown_ms / 1000)), TREND);
-    let title = format!("{}{:>10}{:>7}  {trend}  leader", fit("keys", keys), "now/s", "share");
+    let leader = if about.has_keys { "" } else { "leader" };
+    let title = format!("{}{rates:>numbers$}{:>7}  {trend}  {leader}", fit("keys", keys), "share");
     let total = sum(hottest(matrix, last).map(|row| row.values[last]));
-    let rows = hottest(matrix, last).take(count).map(|row| {
+    let shown: Vec<_> = hottest(matrix, last).take(count).collect();
+    let rows = shown.iter().zip(shortened(&matrix.names(&shown), keys)).map(|(row, name)| {
         let leader = row.identity(last).and_then(|(group, _)| leaders.0.get(&group));
+        let mark = row.is_estimate(unit).then_some(ESTIMATE.0);
         let line = format!(
-            "{}{:>10}{:>6.1}%  {}  {}",
-            fit(&row.place().text(), keys),
-            rate(row.values[last], matrix.step_ms),
+            "{}{:>numbers$}{:>6.1}%  {}  {}",
+            fit(&name, keys),
+            mark.into_iter().collect::<String>() + &rate(row.values[last], matrix.step_ms),
             to_f64(row.values[last]) / to_f64(total) * 100.0,
             fit(&bars(&row.values[first..=last]), TREND),
-            leader.map_or("-".into(), |leader| escape(leader)),
+            leader.map_or(if about.has_keys { "" } else { "-" }.into(), |leader| escape(leader)),
         );
-        (Style::Plain, line)
+        (Style::Plain, line.trim_end().to_owned())
     });
-    [(Style::Title, fit(&title, width))].into_iter().chain(rows).collect()
+    [(Style::Title, fit(title.trim_end(), width))].into_iter().chain(rows).collect()
 }
 
 /// One character for each count.

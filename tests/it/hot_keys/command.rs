@@ -99,6 +99,10 @@ fn everything_that_a_finding_names_is_found() {
         assert!(code == Some(0) && out.starts_with("keys that begin with user:3305: "), "{name}: {out}");
         assert!(out.contains("60.0% of the requests") && !out.contains("(empty)"), "{name}: {out}");
     }
+    for (name, found) in [("user:*", "user:*: "), ("…3305*", "*3305*: "), ("us…02", "user:330502: ")] {
+        let (code, out) = keys(&daemon, name);
+        assert!(code == Some(0) && out.starts_with(found) && out.contains(" estimated requests"), "{name}: {out}");
+    }
     for name in ["all Redis keys", "all keys"] {
         let (code, out) = keys(&daemon, name);
         assert!(
