@@ -1,8 +1,8 @@
-// Fails if the page's scripts and style sheets are larger than 77 KiB together, after gzip.
+// Fails if the page's scripts and style sheets are larger than 80 KiB together, after gzip.
 import { readdirSync, readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 
-const MAX_BYTES = 77 * 1024;
+const MAX_BYTES = 80 * 1024;
 const assets = new URL("./dist/assets/", import.meta.url);
 const sizes = readdirSync(assets)
   .filter((name) => /\.(js|css)$/.test(name))

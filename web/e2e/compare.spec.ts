@@ -30,7 +30,7 @@ const choice = (page: Page) => page.getByRole("combobox", { name: "Compare with"
 test("yesterday is one choice away, and the browser's back button ends the comparison", async () => {
   const { page, asked } = await open();
   await choice(page).selectOption("yesterday");
-  await changes(page).getByText("All writes: 8,229/s, before 4,560/s").waitFor();
+  await changes(page).getByText("All stored writes: 8,229/s, before 4,560/s").waitFor();
   expect(asked.map((query) => query.get("shift_ms"))).toEqual([`${DAY}`]);
   await page.getByText(/^compared with \d{4}-\d\d-\d\d /).waitFor();
   await page.getByText("not recorded for 4 min").waitFor();
@@ -46,14 +46,14 @@ test("a change leads to its row, with the numbers of both times", async () => {
   const { page } = await open(`compare=${DAY}`);
   await changes(page).getByRole("button", { name: "cart:50000–cart:56250" }).click();
   const cell = page.getByRole("region", { name: "Pinned cell" });
-  await cell.getByText("0 writes", { exact: true }).waitFor();
-  await cell.getByText("30,000 writes, 500/s").waitFor();
+  await cell.getByText("0 stored writes", { exact: true }).waitFor();
+  await cell.getByText("30,000 stored writes, 500/s").waitFor();
   await page.keyboard.press("Escape");
   const blue = await new Chart(page).pixelsOf([11, 79, 147]);
   expect(blue.length).toBeGreaterThan(100);
   // A key has no row of its own here.
   await changes(page).getByRole("button", { name: "cart:50001" }).click();
-  await cell.getByText("30,000 writes, 500/s").waitFor();
+  await cell.getByText("30,000 stored writes, 500/s").waitFor();
   await changes(page).getByRole("button", { name: "End the comparison" }).click();
   await page.getByRole("heading", { name: "Hottest now" }).waitFor();
 });

@@ -38,7 +38,7 @@ describe("the top of the page", () => {
     const { page } = await open([hotRange(now), pastSurge(now)], "", { viewport: { width, height: 800 } });
     await sentence(page).waitFor();
     await top(page).getByText("since").first().waitFor();
-    await top(page).getByText("usually 12/s").waitFor();
+    await top(page).getByText("2,855 stored writes/s usually 12").waitFor();
     await top(page).getByText("tenant-04/cart:0003").waitFor();
     await top(page)
       .getByText(/^Leader n2/)
@@ -54,7 +54,10 @@ describe("the top of the page", () => {
     await expect.poll(copied).toBe(command);
     await expectAccessible(page, "the commands");
     await page.keyboard.press("Escape");
-    await top(page).getByRole("button", { name: "What happened: 1" }).click();
+    const story = top(page).getByRole("button", { name: "What happened: 1" });
+    const [card, button] = [await top(page).boundingBox(), await story.boundingBox()];
+    expect(Number(button?.y) - Number(card?.y), "room above the button").toBeGreaterThan(4);
+    await story.click();
     await top(page).getByRole("listitem").getByRole("button").waitFor();
     await page.keyboard.press("Escape");
     const overflow = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
@@ -93,27 +96,29 @@ describe("the top of the page", () => {
     await top(page)
       .getByRole("heading", { name: `Something new since 11:52. ${effect}` })
       .waitFor();
-    const known = await open([hotRange(now, { summary, name: "cart:1–cart:2" })]);
+    const known = await open([hotRange(now, { summary: "Writes rose.", effect })]);
     await top(known.page).getByText(effect, { exact: true }).waitFor();
   });
 
-  test("says since when nothing is unusual", async () => {
+  test("says since when nothing is unusual, and gives no all-clear without data", async () => {
     const old = { since_unix_ms: now - 150 * MINUTE, until_unix_ms: now - 100 * MINUTE };
     const { page } = await open([{ ...pastSurge(now), ...old }]);
-    await top(page)
-      .getByText(/as usual since (\w+ \d+ )?\d\d:\d\d UTC, when the last incident ended\.$/)
-      .waitFor();
+    await top(page).getByText("have been as usual since 09:30.").waitFor();
     await top(page).getByText("What happened: 1").waitFor();
     await expectAccessible(page, "no finding");
+    await answerWithFindings(page, now, [], { known: false, text: "It is too early to say." });
+    await page.reload();
+    await top(page).getByText("It is too early to say.").waitFor();
+    expect(await top(page).getByRole("heading", { level: 2 }).textContent()).toBe("Can’t tell whether all is well");
   });
 
   test("asks at most once a minute", async () => {
     const { page, pictures, asked } = await open([]);
-    await top(page).getByRole("heading", { name: "Traffic is as usual" }).waitFor();
+    await top(page).getByRole("heading", { name: "Nothing unusual" }).waitFor();
     const before = pictures.length;
     await refresh(page);
     await expect.poll(() => pictures.length).toBeGreaterThan(before);
-    expect(asked.map(String)).toEqual([""]);
+    expect(asked.map(String)).toEqual(["baselines=true"]);
   });
 
   test("is missing if the daemon does not know findings", async () => {

@@ -1,6 +1,7 @@
 // Saves a picture of every kind of finding, at four sizes, light and dark: `npm run gallery`, ONLY="hot_key.*dark" makes a part of them.
 import { mkdirSync } from "node:fs";
 import { test } from "vitest";
+import { INCIDENTS, showApps } from "./support/apps";
 import { close, launch, open } from "./support/browser";
 import { Chart } from "./support/chart";
 import { MINUTE, startCluster } from "./support/sample";
@@ -17,7 +18,7 @@ const SIZES = [
 test("gallery", async () => {
   mkdirSync(FOLDER, { recursive: true });
   const now = Math.floor(Date.now() / MINUTE) * MINUTE;
-  const scenes: Record<string, Omit<Scene, "now"> & { hash?: string }> = {
+  const scenes: Record<string, Omit<Scene, "now"> & { hash?: string; apps?: keyof typeof INCIDENTS }> = {
     recorded: { kind: "hot_key", isRecorded: true },
     compared: { kind: "hot_key", isRecorded: true, hash: "compare=86400000" },
     quiet: {},
@@ -34,19 +35,20 @@ test("gallery", async () => {
       kind: "hot_key",
       notes: { 42: "moved group 1 to n2", 21: "Deployed 4.2", 8: "scaled the shop to 12 pods" },
     },
+    ...Object.fromEntries(Object.keys(INCIDENTS).map((apps) => [`apps_${apps}`, { apps }])),
     ...Object.fromEntries(Object.keys(SCENES).map((kind) => [kind, { kind }])),
   };
   const cluster = PAGE ? null : await startCluster();
   const url = PAGE ?? cluster?.daemon.url ?? "";
   const browser = await launch();
-  for (const [name, { hash = "", ...scene }] of Object.entries(scenes)) {
+  for (const [name, { apps, hash = "", ...scene }] of Object.entries(scenes)) {
     const wanted = SIZES.flatMap(([width, height]) =>
       (["light", "dark"] as const).map((colorScheme) => ({ width, height, colorScheme })),
     ).filter(({ width, colorScheme }) => new RegExp(ONLY).test(`${name}-${width}-${colorScheme}`));
     if (wanted.length === 0) continue;
     const watched = await open(browser, url);
     const { page } = watched;
-    await showScene(page, { now, ...scene });
+    await (apps ? showApps(page, now, apps) : showScene(page, { now, ...scene }));
     await page.goto(`${url}/admin/keyviz/#${hash}`);
     for (const { width, height, colorScheme } of wanted) {
       await page.setViewportSize({ width, height });

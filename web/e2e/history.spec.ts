@@ -119,7 +119,7 @@ describe("the history", () => {
     const { x, y } = middle({ row: 1, column: 3 });
     await page.mouse.move(x, y);
     await expect.poll(() => chart.announced()).toContain("tenant-00 to tenant-02");
-    expect(await chart.announced()).toContain("700 writes");
+    expect(await chart.announced()).toContain("700 stored writes");
     await page.mouse.click(x, y);
     await page.getByRole("region", { name: "Pinned cell" }).getByText("route:99").waitFor();
     await expectAccessible(page, "a split range");
@@ -129,14 +129,14 @@ describe("the history", () => {
 describe("keys", () => {
   const few = ["a", "m"];
 
-  test("are the first picture if few ranges have traffic", async () => {
+  test("are the first picture if few ranges have traffic, and no patterns are recorded", async () => {
     const { page } = await open(recorded({ ranges: few }));
     await page.getByText("2 keys × 60 columns").waitFor();
     await page.getByRole("region", { name: "Hottest now" }).getByText("cart:17").first().waitFor();
     await showPeak(page);
     await page
       .getByRole("region", { name: "Pinned cell" })
-      .getByText(/^at least [\d,]+ requests$/)
+      .getByText(/^at least [\d,]+ estimated requests$/)
       .waitFor();
     await expectAccessible(page, "keys");
     await page.getByRole("radio", { name: "Ranges" }).check();

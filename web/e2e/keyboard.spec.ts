@@ -75,24 +75,24 @@ test("Tab reaches each control and the picture, and leaves the picture again", a
 test("arrows move the cell cursor, and it stays inside the matrix", async () => {
   await chart.host.focus();
   await press("ArrowRight");
-  expect(await chart.announced(), "it begins at the hottest cell").toContain("100,000 writes");
+  expect(await chart.announced(), "it begins at the hottest cell").toContain("100,000 stored writes");
   await press("Home", "Shift+ArrowUp", "ArrowUp");
-  expect(await chart.announced()).toMatch(/^0 writes.*accounts\|/);
+  expect(await chart.announced()).toMatch(/^0 stored writes.*accounts\|/);
   await press("ArrowDown", "ArrowRight");
-  expect(await chart.announced()).toMatch(/^10 writes.*orders\|/);
+  expect(await chart.announced()).toMatch(/^10 stored writes.*orders\|/);
   await press("End", "Shift+ArrowDown", "ArrowRight");
   expect(await chart.announced()).toContain(`${KEYS.at(-1)}|`);
-  expect(await chart.announced()).toContain(`${(2 ** (COLUMNS - 1)).toLocaleString("en")} writes`);
+  expect(await chart.announced()).toContain(`${(2 ** (COLUMNS - 1)).toLocaleString("en")} stored writes`);
 });
 
 test("Home and End move the cursor at their first press", async () => {
   await chart.host.focus();
   await press("End");
-  expect(await chart.announced()).toMatch(/^10 writes.*orders\|/);
+  expect(await chart.announced()).toMatch(/^10 stored writes.*orders\|/);
   await press("Escape", "Home");
-  expect(await chart.announced()).toMatch(/^10 writes.*orders\|/);
+  expect(await chart.announced()).toMatch(/^10 stored writes.*orders\|/);
   await press("Shift+ArrowUp");
-  expect(await chart.announced()).toMatch(/^0 writes.*accounts\|/);
+  expect(await chart.announced()).toMatch(/^0 stored writes.*accounts\|/);
 });
 
 test("if the focused element disappears, the focus stays near it", async () => {
@@ -144,7 +144,7 @@ test("during a search, the cursor stays on its bucket, or disappears with it", a
   await press("ArrowRight");
   expect(await chart.announced()).toMatch(/writes.*orders\|/);
   await search.fill("orders");
-  expect(await chart.announced()).toMatch(/^100,000 writes.*orders\|/);
+  expect(await chart.announced()).toMatch(/^100,000 stored writes.*orders\|/);
   await search.fill("users");
   expect(await chart.announced()).toBe("");
 });

@@ -110,14 +110,14 @@ describe("1,024 rows × 1,440 columns", () => {
     expect(lightest.length, "pixels of the lightest colour").toBeGreaterThan(0);
     for (const { x, y } of lightest) {
       await page.mouse.move(x, y);
-      await expect.poll(() => chart.announced()).toContain("1,000,000 writes");
+      await expect.poll(() => chart.announced()).toContain("1,000,000 stored writes");
       await page.mouse.move(x, y + 20);
-      await expect.poll(() => chart.announced()).not.toContain("1,000,000 writes");
+      await expect.poll(() => chart.announced()).not.toContain("1,000,000 stored writes");
     }
     await page.mouse.move(5, 5);
     await chart.host.focus();
     await page.keyboard.press("ArrowRight");
-    expect(await chart.announced()).toContain("1,000,000 writes");
+    expect(await chart.announced()).toContain("1,000,000 stored writes");
     expect(await chart.announced()).toContain(HOT);
   });
 });

@@ -92,7 +92,7 @@ describe("the picture", () => {
       const { start, values, raft_group_ids } = rows[cell.row];
       const { x, y } = middle(cell);
       await page.mouse.move(x, y);
-      await expect.poll(() => chart.announced()).toContain(`${counted(values[cell.column])} writes`);
+      await expect.poll(() => chart.announced()).toContain(`${counted(values[cell.column])} stored writes`);
       const announced = await chart.announced();
       expect(announced).toContain(Buffer.from(start ?? "", "base64").toString());
       expect(announced).toContain(new Date(column_unix_ms[cell.column]).toISOString().slice(11, 19));
@@ -105,7 +105,7 @@ describe("the picture", () => {
     const { x, y } = (await chart.grid())(PEAK);
     await page.mouse.click(x, y);
     const card = page.getByRole("region", { name: "Pinned cell" });
-    await card.getByText("100,000 writes").waitFor();
+    await card.getByText("100,000 stored writes").waitFor();
     await card.getByText("1,667/s").waitFor();
     await card.getByRole("figure", { name: /row over time/ }).waitFor();
     await expect.poll(() => hash().get("cell")).toBe(`${cluster.columns[PEAK.column]}@route:2`);
@@ -137,7 +137,7 @@ describe("zoom, search and range", () => {
     const { width } = await chart.cursor();
     await turnWheel(page, -300);
     await expect.poll(() => hash().get("time")).toMatch(/^\d+-\d+$/);
-    expect(await chart.announced(), "the cell under the pointer stays there").toContain("100,000 writes");
+    expect(await chart.announced(), "the cell under the pointer stays there").toContain("100,000 stored writes");
     expect((await chart.cursor()).width).toBeGreaterThan(width);
     expect(await all.isDisabled()).toBe(false);
     await page.keyboard.press("0");
@@ -246,7 +246,7 @@ describe("zoom, search and range", () => {
       await page.getByText("1 of 4 rows").waitFor();
       const { x, y } = (await chart.grid())({ row: 0, column: PEAK.column });
       await page.mouse.move(x, y);
-      await expect.poll(() => chart.announced(), { message: text }).toContain("100,000 writes");
+      await expect.poll(() => chart.announced(), { message: text }).toContain("100,000 stored writes");
       await page.mouse.move(5, 5);
       await page.getByRole("searchbox").fill("");
       await page.getByText("1 of 4 rows").waitFor({ state: "detached" });

@@ -16,11 +16,11 @@ describe("the picture", () => {
     const { url } = await daemon(configuration(nodes, `merge.step = "off"\n${LONG_TIMEOUT}`));
     const page = await show(url, "range=all&scale=log");
     await page.getByText(`4 rows × ${2 * COLUMNS} columns`).waitFor();
-    await page.getByText("writes per window of each node").waitFor();
+    await page.getByText("stored writes per window of each node").waitFor();
     expect(await page.getByText("not all nodes").count()).toBe(0);
     await showPeak(page);
     const card = page.getByRole("region", { name: "Pinned cell" });
-    await card.getByText("50,000 writes").waitFor();
+    await card.getByText("50,000 stored writes").waitFor();
     await card.getByText(/^up to \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC$/).waitFor();
     expect(await page.getByText(/\d\/s\b/).count(), "a rate").toBe(0);
     await expectAccessible(page, "nodes not aligned");
@@ -52,7 +52,7 @@ describe("the picture", () => {
       .getByText("Two nodes report different counts for the same window, Raft group and term")
       .first()
       .waitFor();
-    expect(await chart.announced()).toContain("90 writes");
+    expect(await chart.announced()).toContain("90 stored writes");
     await expectAccessible(page, "conflict");
   });
 
@@ -125,7 +125,7 @@ describe("the picture", () => {
     const middle = await chart.grid();
     const { x, y } = middle({ row: 0, column: 4 });
     await page.mouse.move(x, y);
-    await expect.poll(() => chart.announced()).toContain("≥ 1.845 × 10^19 writes");
+    await expect.poll(() => chart.announced()).toContain("≥ 1.845 × 10^19 stored writes");
     await expectAccessible(page, "a saturated count");
   });
 
@@ -142,7 +142,7 @@ describe("the picture", () => {
     const hot = page.getByRole("region", { name: "Hottest now" }).getByRole("listitem").filter({ hasText: "users|" });
     await hot.getByText("≥ 10,000").waitFor();
     await hot.getByRole("button").click();
-    await page.getByRole("region", { name: "Pinned cell" }).getByText("600,000 writes").waitFor();
+    await page.getByRole("region", { name: "Pinned cell" }).getByText("600,000 stored writes").waitFor();
     expect(await page.getByRole("searchbox").inputValue(), "the row is in view now").toBe("");
   });
 

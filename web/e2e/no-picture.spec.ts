@@ -195,11 +195,11 @@ describe("a small or large screen", () => {
     const chart = new Chart(page);
     const { x, y } = (await chart.grid())({ row: KEYS.indexOf("orders"), column: 5 });
     await page.touchscreen.tap(x, y);
-    const tooltip = page.locator(".tooltip").getByText("100,000 writes");
+    const tooltip = page.locator(".tooltip").getByText("100,000 stored writes");
     await tooltip.waitFor();
     const { bottom } = await tooltip.evaluate((element) => element.getBoundingClientRect());
     expect(bottom).toBeLessThan(740);
-    await page.getByRole("region", { name: "Pinned cell" }).getByText("100,000 writes").waitFor();
+    await page.getByRole("region", { name: "Pinned cell" }).getByText("100,000 stored writes").waitFor();
     const box = await chart.box();
     await page.touchscreen.tap(box.x + 10, y);
     await tooltip.waitFor({ state: "hidden" });

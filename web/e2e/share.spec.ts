@@ -69,7 +69,7 @@ test("a copied link still shows the pinned cell when it is opened later", async 
   expect(copied.get("cell")).toBe(`${columns[PEAK.column]}@route:2`);
   await closePage();
   const again = await show(url, link.hash.slice(1));
-  await again.getByRole("region", { name: "Pinned cell" }).getByText("100,000 writes").waitFor();
+  await again.getByRole("region", { name: "Pinned cell" }).getByText("100,000 stored writes").waitFor();
   await again.getByText("Past range · just now").waitFor();
   await again.getByRole("heading", { name: /^Hottest at (\w+ \d+ )?\d\d:\d\d$/ }).waitFor();
 });

@@ -72,8 +72,8 @@ describe("a comparison", () => {
     ]);
     const facts = [0, 1, 3].map((column) => cellFacts(matrix, 0, column, true));
     expect(facts.map(({ before, value }) => [value, ...before])).toEqual([
-      ["600 writes", "1 h earlier", "60 writes, 1/s"],
-      ["700 writes", "1 h earlier", "not recorded"],
+      ["600 stored writes", "1 h earlier", "60 stored writes, 1/s"],
+      ["700 stored writes", "1 h earlier", "not recorded"],
       ["not recorded", "1 h earlier", "not recorded"],
     ]);
   });

@@ -4,7 +4,7 @@ import { type Finding, findingOf, headlineOf, idOf } from "../src/data/findings"
 import type { Matrix } from "../src/data/matrix";
 import { findingBlock, findingCell, zoomToFinding } from "../src/picture/finding";
 import { DEFAULTS, includeLinkedTimes, type Range, rangeWith, read, write } from "../src/state/url";
-import { answerOf, briefly, effectOf, quietText, timeText } from "../src/text/findings";
+import { ratesOf, timeText, whenText } from "../src/text/findings";
 import { answer } from "./fixtures";
 
 const MINUTE = 60_000;
@@ -156,48 +156,24 @@ test("texts say since when, with the zone", () => {
   expect(timeText(finding(), NOW, true)).toBe("since 11:55 UTC, for 5 min");
   expect(timeText(finding(), NOW, false)).toBe("since 12:55 UTC+01:00, for 5 min");
   expect(timeText(finding({ until_unix_ms: NOW - MINUTE }), NOW, true)).toBe("11:55 – 11:59 UTC");
-  const quiet = (findings: Finding[], oldest: number) =>
-    quietText({ generated_at: new Date(NOW).toISOString(), complete: true, findings }, oldest, false, true);
-  expect(quiet([], NOW - 30 * HOUR)).toBe("Reads, writes and bytes have been as usual for 24 hours.");
-  expect(quiet([], NOW - HOUR)).toMatch(/ since 11:00 UTC, when recording began\.$/);
-  expect(quiet([finding({ until_unix_ms: NOW - MINUTE })], NOW - HOUR)).toMatch(
-    / since 11:59 UTC, when the last incident ended\.$/,
-  );
+  const cut = finding({ until_unix_ms: NOW - MINUTE, may_still_last: true });
+  expect(whenText(cut, NOW, true)).toBe("It began at 11:55 UTC, and lasted at least 4 min");
 });
 
-test("many reads that are one pass through all keys are named so", () => {
-  const reads = finding({ kind: "hot_reads", series: "reads", bucket_ids: [] });
-  const pass = finding({ kind: "scan", series: "reads", part_of: idOf(reads) });
-  const answer = { generated_at: new Date(NOW).toISOString(), complete: true };
-  expect(headlineOf({ ...answer, findings: [reads, pass] })).toBe(pass);
-  expect(headlineOf({ ...answer, findings: [reads, { ...pass, until_unix_ms: NOW }] })).toBe(reads);
+test("the top of the page has the daemon's first warning, and then what has ended last, not a part of it", () => {
+  const top = (...findings: Finding[]) =>
+    headlineOf({ generated_at: new Date(NOW).toISOString(), complete: true, findings });
+  const [node, key] = [finding({ kind: "node_down", bucket_ids: [] }), finding({ kind: "hot_key" })];
+  expect(top(node, key)).toBe(node);
+  const ended = { ...node, until_unix_ms: NOW - 2 * MINUTE };
+  expect(top(ended, { ...key, until_unix_ms: NOW - MINUTE, part_of: idOf(node) })).toBe(ended);
+  expect(top({ ...node, severity: "info" })).toBeUndefined();
 });
 
-test("a range is named after its one hot key", () => {
-  const range = finding({ name: "s0030–t", shape: "one_key", top_names: ["session:42"], share: 0.74 });
-  const { subject, after } = answerOf(range) ?? {};
-  expect(`${subject}${after}`).toBe("session:42 and its neighbours get 74% of all writes");
-});
-
-test("the page says what clients notice, also below large letters", () => {
-  const effect = "Since then, SET takes 180 ms instead of 4.2 ms.";
-  expect(effectOf(finding({ summary: `Writes to cart rose at 11:52 UTC. Leader: n1. ${effect}` }))).toBe(effect);
-  expect(effectOf(finding({ summary: "Writes to cart rose." }))).toBeUndefined();
-  const slow = "SET has taken 180 ms instead of 4 ms since 11:41 UTC, and no key is hot.";
-  expect(effectOf(finding({ kind: "slow", summary: slow }))).toBe(slow);
-  const why = "Redis needs one leader for all keys, but n2 leads those of Raft group 2, and n1 the others.";
-  const apart = `Redis SET, HSET and MULTI/EXEC fail on the keys from u on, since 11:41 UTC. ${why}`;
-  expect(effectOf(finding({ kind: "leaders_apart", summary: apart }))).toBe(
-    `SET, HSET and MULTI/EXEC fail there. ${why}`,
-  );
-});
-
-test("the first advice has whole sentences, and says what does not help", () => {
-  const surge =
-    "All ranges have more traffic, so look at the clients: a new release, a batch job, or retries after errors. A split or another leader does not help against this.";
-  expect(briefly(surge)).toEqual([surge.slice(0, 106), surge.slice(107)]);
-  const hot = "Find the client (the manual has the command). A split does not help, because one key can't be divided.";
-  expect(briefly(hot)).toEqual(["Find the client.", "A split does not help."]);
-  const apart = `Switch it off first: ${"it would move the groups apart again ".repeat(3)}. Let n1 lead group 2, too.`;
-  expect(briefly(apart)[0]).toBe("Switch it off first. Let n1 lead group 2, too.");
+test("a rate has its unit", () => {
+  const rates = (rate: number, usual_rate: number, unit: string) => ratesOf(finding({ rate, usual_rate, unit }));
+  expect(rates(2855, 12, "stored writes/s")).toEqual(["2,855 stored writes/s", "usually 12"]);
+  expect(rates(2 ** 21, 1024, "bytes/s")).toEqual(["2.00 MiB/s", "usually 1.00 KiB/s"]);
+  expect(rates(180, 0, "ms")).toEqual(["180 ms", "usually none"]);
+  expect(rates(180, 4, "")).toEqual(["", ""]);
 });

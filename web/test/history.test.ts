@@ -54,7 +54,7 @@ describe("an answer with a history", () => {
   });
 
   test("can be asked for by key", () => {
-    expect(matrixUrl({ series: "writes", byKey: true, from: 1 })).toMatch(/\?series=writes&by=key&from_unix_ms=1$/);
+    expect(matrixUrl({ series: "writes", by: "key", from: 1 })).toMatch(/\?series=writes&by=key&from_unix_ms=1$/);
   });
 });
 
@@ -102,7 +102,7 @@ describe("time without any recording", () => {
 
   test("is not a count of 0", () => {
     expect(cellFacts(filled, 1, 3, true)).toMatchObject({ value: "not recorded", rate: "", nodes: "" });
-    expect(cellFacts(filled, 1, 5, true)).toMatchObject({ value: "6 writes", nodes: "1 of 1 nodes" });
+    expect(cellFacts(filled, 1, 5, true)).toMatchObject({ value: "6 stored writes", nodes: "1 of 1 nodes" });
   });
 
   test("stays out of the picture if it is too long, for example because of a wrong clock", () => {
@@ -119,7 +119,7 @@ test("keys have estimates, and no end", () => {
     start: "a",
     end: "",
     bucket: "",
-    value: "at least 7 requests",
+    value: "at least 7 estimated requests",
   });
 });
 

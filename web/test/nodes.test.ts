@@ -1,8 +1,6 @@
 import { expect, test } from "vitest";
 import type { Covered } from "../src/data/coverage";
 import { joinCoverage } from "../src/data/coverage";
-import type { Finding } from "../src/data/findings";
-import { answerOf, effectOf } from "../src/text/findings";
 import { gapTexts, missingNames, nodeCount } from "../src/text/nodes";
 
 const MINUTE = 60_000;
@@ -32,14 +30,4 @@ test("gaps grow with new columns, end when they are filled, and leave the pictur
   const join = (fresh: Covered) => joinCoverage(old, [fresh], 3 * MINUTE, 7 * MINUTE);
   expect(join(covered("n1", false, [7, 11]))).toEqual([covered("n1", false, [4, 11])]);
   expect(join(covered("n1"))).toEqual([covered("n1", true, [4, 7])]);
-});
-
-test("the large letters say on which nodes errors were measured", () => {
-  const summary =
-    "Clients get errors: 33% of all SET requests on n1 have failed since 00:40 UTC, 50/s. Not measured on n2 and n3.";
-  const finding = { kind: "errors", name: "SET", share: 0.33, until_unix_ms: null, summary } as Finding;
-  expect(answerOf(finding)?.after).toBe(" of all SET requests on n1 fail");
-  expect(effectOf(finding)).toBe("Not measured on n2 and n3.");
-  const calm = "Clients of n1 wait no longer than before. Not measured on n2 and n3.";
-  expect(effectOf({ ...finding, kind: "hot_key", summary: `Writes rose. ${calm}` })).toBe(calm);
 });

@@ -16,7 +16,7 @@ describe("a range that was split", () => {
   test("is not 0 after that, but not counted", () => {
     expect(uncountedBlocks(matrix, Uint32Array.of(1, 0))).toEqual([{ row: 0, rowEnd: 1, column: 3, columnEnd: 4 }]);
     expect(cellFacts(matrix, 1, 3, true)).toMatchObject({ value: "not counted", rate: "" });
-    expect(cellFacts(matrix, 0, 3, true)).toMatchObject({ value: "0 writes", notes: [] });
+    expect(cellFacts(matrix, 0, 3, true)).toMatchObject({ value: "0 stored writes", notes: [] });
   });
 
   test("explains this, also where only a part of the window was counted", () => {

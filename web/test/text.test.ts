@@ -3,7 +3,7 @@ import { decode } from "../src/data/decode";
 import type { Row } from "../src/data/matrix";
 import { cellFacts } from "../src/text/cell";
 import { csv } from "../src/text/csv";
-import { findRows, keyText, rangeText, shorten, shortStart } from "../src/text/keys";
+import { findRows, keyText, rangeText, shorten } from "../src/text/keys";
 import { amount, brief, full, plural, rate, span } from "../src/text/numbers";
 import { between, ticks, timeAmong } from "../src/text/times";
 import { answer, big } from "./fixtures";
@@ -37,8 +37,6 @@ describe("a key", () => {
 
   test("range with a name is shown by its name", () => {
     expect(rangeText({ ...row("route:1:dynamo", "", "a"), name: "DynamoDB tables" })).toBe("DynamoDB tables");
-    const hashes = { ...row("route:1:redis", "", "a"), name: "Redis hashes, sets, sorted sets and streams" };
-    expect(shortStart(hashes, 14), "its first words tell most").toBe("Redis hashes,…");
   });
 
   test("is cut in the middle, but never inside a character", () => {
@@ -226,7 +224,7 @@ describe("a cell", () => {
     expect(cellFacts(matrix, 0, 0, true)).toMatchObject({
       start: "a",
       end: "the last key",
-      value: "600 writes",
+      value: "600 stored writes",
       rate: "10/s",
       group: "group 2",
       term: "7",
@@ -252,7 +250,7 @@ describe("a cell", () => {
   test("has no rate if the length of its window is not known", () => {
     const unaligned = decode(answer([60_000, 120_000], rows, { step_ms: null, column_nodes: [1, 1], fanout }));
     expect(cellFacts(unaligned, 0, 0, true)).toMatchObject({
-      value: "600 writes",
+      value: "600 stored writes",
       rate: "",
       nodes: "",
       incomplete: "",
@@ -266,7 +264,7 @@ describe("a cell", () => {
       bucket: "a\\u{202e}b",
       label: "x\\u{a}y",
       start: "0x20",
-      value: "1 write",
+      value: "1 stored write",
     });
   });
 

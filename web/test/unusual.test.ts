@@ -17,6 +17,8 @@ const rows = Array.from({ length: 10 }, (_, row) => ({
   values: columns.map((time) => (time > BEGAN && Math.floor((time - BEGAN) / MINUTE) === row ? 6000 : 60)),
 }));
 
+const baselines = { writes: Object.fromEntries(rows.map(({ bucket_id }) => [bucket_id, 1])) };
+
 function find(finding: Partial<Finding>): void {
   const all = {
     severity: "warning",
@@ -26,16 +28,21 @@ function find(finding: Partial<Finding>): void {
     name: "k",
     ...finding,
   };
-  latest.value = { generated_at: new Date(30 * MINUTE).toISOString(), complete: true, findings: [all as Finding] };
+  latest.value = {
+    generated_at: new Date(30 * MINUTE).toISOString(),
+    complete: true,
+    findings: [all as Finding],
+    baselines,
+  };
 }
 
 beforeEach(() => {
   store.matrix.value = decode(answer(columns, rows, { step_ms: MINUTE }));
 });
 
-test("a hot spot that moves is high where it is now, also if the finding does not have this range yet", () => {
+test("a hot spot that moves is high where it is now, but only in the ranges of the finding", () => {
   find({ kind: "moving", bucket_ids: ["r1", "r2", "r3"], start: btoa("k1"), end: btoa("k4") });
-  expect(isHigh(9, 6000)).toBe(true);
+  expect(isHigh(9, 6000)).toBe(false);
   expect(isHigh(2, 6000)).toBe(true);
   expect(isHigh(2, 60), "it has moved on").toBe(false);
   find({ kind: "surge", bucket_ids: [] });

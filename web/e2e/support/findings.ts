@@ -13,6 +13,8 @@ export interface Found {
   [field: string]: unknown;
 }
 
+export const QUIET = { known: true, text: "Reads, writes and bytes have been as usual since 09:30 UTC." };
+
 /** A hot range that still lasts, in a range of `recorded` in `findings.spec.ts`. */
 export function hotRange(now: number, more: Partial<Found> = {}): Found {
   return {
@@ -27,6 +29,7 @@ export function hotRange(now: number, more: Partial<Found> = {}): Found {
     share: 0.43,
     rate: 2855,
     usual_rate: 12,
+    unit: "stored writes/s",
     raft_group_id: 1,
     leader: "n2",
     shape: "many_keys",
@@ -63,17 +66,23 @@ export function pastSurge(now: number): Found {
     leader: null,
     shape: null,
     top_keys: [],
+    headline: { title: "Much more traffic", before: "All reads were ", subject: "4 times", after: " as high as usual" },
     summary: "All reads rose from 300/s to 1,200/s at 11:27 UTC. This ended at 11:37 UTC.",
     advice: [{ text: "All ranges have more traffic, so look at the clients.", command: null }],
   });
 }
 
 /** Answers in place of the daemon. Returns the list of the queries. */
-export async function answerWithFindings(page: Page, now: number, findings: Found[]): Promise<URLSearchParams[]> {
+export async function answerWithFindings(
+  page: Page,
+  now: number,
+  findings: Found[],
+  quiet = QUIET,
+): Promise<URLSearchParams[]> {
   const asked: URLSearchParams[] = [];
   await page.context().route("**/keyviz/findings?*", async (route) => {
     asked.push(new URL(route.request().url()).searchParams);
-    const json = { generated_at: new Date(now).toISOString(), step_ms: MINUTE, complete: true, findings };
+    const json = { generated_at: new Date(now).toISOString(), step_ms: MINUTE, complete: true, findings, quiet };
     await route.fulfill({ json });
   });
   return asked;

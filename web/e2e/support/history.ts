@@ -37,6 +37,9 @@ export async function answerWith(page: Page, recorded: Recorded): Promise<URLSea
     const query = new URL(route.request().url()).searchParams;
     asked.push(query);
     const byKey = query.get("by") === "key";
+    // As for a time that an earlier version has recorded.
+    const none = { status: 404, json: { error: "no_snapshot", message: "no patterns are recorded" } };
+    if (query.get("by") === "pattern") return route.fulfill(none);
     await route.fulfill(byKey && recorded.refusal ? recorded.refusal : { json: matrixOf(recorded, query) });
   });
   return asked;

@@ -1,5 +1,6 @@
 // A busy cluster with each kind of finding, made up for tests and screenshots.
 import type { Page } from "playwright-core";
+import { QUIET } from "./findings";
 import { MINUTE } from "./sample";
 
 const base64 = (key: string) => Buffer.from(key, "latin1").toString("base64");
@@ -54,6 +55,7 @@ const votes = range("vote:25000", "vote:50000");
 const orders = range("order:21875", "order:81250");
 const later = range("user:20000", "vote:87500");
 const place = ({ start, end, bucket_ids }: typeof votes) => ({ start, end, bucket_ids });
+const headline = (title: string, before: string, subject: string, after: string) => ({ title, before, subject, after });
 const say = (text: string, command: string | null = null) => ({ text, command });
 const findClient = (node: string, sends = "sends something", pattern = "Flags \\[P") =>
   say(
@@ -65,6 +67,8 @@ export const SCENES: Record<string, Incident> = {
   hot_key: {
     more: (row) => (session.has(row) ? HOT : 0),
     finding: {
+      headline: headline("One hot key", "", "session:a80042", " gets 51% of all writes"),
+      unit: "stored writes/s",
       ...place(session),
       name: "session:a80042",
       top_keys: ["session:a80042"],
@@ -81,6 +85,8 @@ export const SCENES: Record<string, Incident> = {
   hot_range: {
     more: (row) => (votes.has(row) ? HOT / 3 : 0),
     finding: {
+      headline: headline("Hot keys", "Keys that begin with ", "vote:", " get 51% of all writes"),
+      unit: "stored writes/s",
       ...place(votes),
       name: "keys that begin with vote:",
       top_keys: ["vote:3750027", "vote:2500075"],
@@ -97,6 +103,8 @@ export const SCENES: Record<string, Incident> = {
   moving: {
     more: (row, at) => (row === rowOf("order:21875") + at ? HOT : 0),
     finding: {
+      headline: headline("One hot place", "Many new keys are written in ", "order:21875–order:84375", ""),
+      unit: "stored writes/s",
       ...place(orders),
       name: "order:21875–order:84375",
       summary: "Writes come in key order: since 11:41 UTC, a hot spot has moved through order:21875–order:84375.",
@@ -111,6 +119,8 @@ export const SCENES: Record<string, Incident> = {
   scan: {
     more: (row, at) => (Math.floor(row / 12) === at ? HOT / 24 : 0),
     finding: {
+      headline: headline("An import?", "A client writes ", "all keys", ", one after the other"),
+      unit: "stored writes/s",
       start: "",
       end: "",
       bucket_ids: STARTS.map((_, row) => `route:${row + 1}`),
@@ -132,6 +142,8 @@ export const SCENES: Record<string, Incident> = {
   surge: {
     factor: () => 3.6,
     finding: {
+      headline: headline("Much more traffic", "All writes are ", "3.6 times", " as high as usual"),
+      unit: "stored writes/s",
       name: "",
       leader: null,
       summary: "All writes rose from {before}/s to {now}/s at 11:41 UTC and are still high.",
@@ -146,6 +158,8 @@ export const SCENES: Record<string, Incident> = {
   drop: {
     factor: () => 0.2,
     finding: {
+      headline: headline("Much less traffic", "All writes are at ", "20%", " of their usual rate"),
+      unit: "stored writes/s",
       name: "",
       leader: null,
       summary: "All writes fell from {before}/s to {now}/s at 11:41 UTC and are still low.",
@@ -159,6 +173,8 @@ export const SCENES: Record<string, Incident> = {
   leader_skew: {
     leaders: ["n1", "n1", "n3", "n1"],
     finding: {
+      headline: headline("One busy leader", "", "n1", " handles 79% of all writes"),
+      unit: "",
       name: "",
       severity: "info",
       share: 0.79,
@@ -175,6 +191,8 @@ export const SCENES: Record<string, Incident> = {
   leaders_apart: {
     leaders: ["n1", "n1", "n1", "n2"],
     finding: {
+      headline: headline("Wrong leader", "Redis writes fail on ", "user:20000 and all keys after it", ""),
+      unit: "",
       ...place(later),
       name: "the keys from user:20000 on",
       leader: "n2",
@@ -193,6 +211,8 @@ export const SCENES: Record<string, Incident> = {
   hot_reads: {
     more: (row) => (session.has(row) ? HOT : 0),
     finding: {
+      headline: headline("Many more reads", "", "session:a80042", " has 51% of all reads"),
+      unit: "requests/s",
       ...place(session),
       series: "reads",
       name: "session:a80042",
@@ -207,6 +227,8 @@ export const SCENES: Record<string, Incident> = {
   },
   errors: {
     finding: {
+      headline: headline("Clients get errors", "", "12%", " of all SET requests fail"),
+      unit: "errors/s",
       name: "SET",
       share: 0.12,
       rate: 180,
@@ -222,6 +244,8 @@ export const SCENES: Record<string, Incident> = {
   },
   slow: {
     finding: {
+      headline: headline("Slow", "Clients wait longer for ", "SET", ""),
+      unit: "",
       share: 0,
       rate: 0,
       leader: null,
@@ -270,6 +294,7 @@ export async function showScene(page: Page, scene: Scene): Promise<void> {
   // Only one incident has latencies. Other daemons don't record them.
   if (scene.kind === "slow") await reply("keyviz/commands?*", commandsOf(scene));
   else await context.route("**/keyviz/commands?*", (route) => route.fulfill({ status: 404, json: {} }));
+  await reply("keyviz/signals?*", { signals: [] });
   await reply("cluster", { groups: leaders });
   if (scene.isShort) {
     const last_success = new Date(scene.now - 4 * MINUTE).toISOString();
@@ -345,12 +370,16 @@ function findingsOf(scene: Scene) {
       .replace("{before}", text(one.usual_rate))
       .replace("{now}", text(one.rate))
       .replace("{share}", `${text(one.share * 100)}%`);
-    return [{ ...one, summary, ...more }];
+    const [{ text: advice }] = finding.advice as { text: string }[];
+    return [{ ...one, summary, first_step: advice.slice(0, advice.indexOf(". ") + 1), ...more }];
   });
   const returning = scene.returning
     ? [{ ...usual, severity: "info", summary: scene.returning, returns: { every: "day", first_unix_ms: 0 } }]
     : [];
-  return { generated_at: new Date(now).toISOString(), step_ms: MINUTE, complete: true, findings, returning };
+  const { rows } = matrixOf({ ...scene, kind: undefined }, new URLSearchParams());
+  const usually = Object.fromEntries(rows.map(({ bucket_id, values }) => [bucket_id, values[0] / (MINUTE / 1000)]));
+  const known = { quiet: QUIET, baselines: { writes: usually, reads: usually } };
+  return { generated_at: new Date(now).toISOString(), step_ms: MINUTE, complete: true, findings, returning, ...known };
 }
 
 /** The other time is quiet. Its first minutes are not recorded, and one row had traffic only then. */

@@ -11,8 +11,8 @@ import { fanoutOf } from "./matrix";
 import { Scanner, UnexpectedEnd } from "./scan";
 
 /** Throws a `SyntaxError` that names the position, or the row and the field. */
-export function decode(bytes: Uint8Array): Matrix {
-  const decoder = new Decoder();
+export function decode(bytes: Uint8Array, hasPatterns = false): Matrix {
+  const decoder = new Decoder(hasPatterns);
   decoder.push(bytes);
   return decoder.finish();
 }
@@ -37,6 +37,9 @@ export class Decoder {
   private offset = 0;
   /** Try to decode again when `rest` has this many bytes. */
   private nextAttempt = 1;
+
+  /** @param hasPatterns whether patterns were asked for: their answer has the form of that for keys */
+  constructor(private readonly hasPatterns = false) {}
 
   /** Takes the next bytes. Throws as `decode` does. */
   push(chunk: Uint8Array): void {
@@ -64,7 +67,8 @@ export class Decoder {
       fanout,
       coverage: coverageOf(head.coverage),
       history: historyOf(head.history),
-      byKey: head.approximate === true,
+      by: head.approximate !== true ? "range" : this.hasPatterns ? "pattern" : "key",
+      isMeasured: isMeasured(head.column_measured),
       comparison: head.changes ? (head as unknown as Comparison) : null,
     };
   }
@@ -115,6 +119,11 @@ export class Decoder {
     return false;
   }
 }
+
+/** Metrics lack the windows in which a node or the daemon starts, and the newest one can be late. */
+const MEASURED = 0.9;
+const isMeasured = (columns: unknown) =>
+  Array.isArray(columns) && columns.filter(Boolean).length > columns.length * MEASURED;
 
 function joined(parts: Uint8Array[], length: number): Uint8Array {
   if (parts.length === 1) return parts[0];

@@ -3,6 +3,17 @@
 import type { HotKeys } from "./cause";
 import type { Series } from "./matrix";
 
+/** What a finding is about. */
+export type Subject =
+  /** `key` is base64. */
+  | { kind: "key"; key: string; name: string }
+  | { kind: "pattern"; pattern: string; name: string }
+  | { kind: "ranges" | "command"; name: string }
+  | { kind: "table"; table: string }
+  | { kind: "node"; id: string }
+  | { kind: "cluster" };
+
+/** Older daemons and their saved incidents lack the optional fields. Then the page shows the `summary`. */
 export interface Finding {
   /** For example `hot_range`. A newer daemon may know more kinds. */
   kind: string;
@@ -21,9 +32,19 @@ export interface Finding {
   name?: string;
   /** Of the series, from 0 to 1. */
   share: number;
-  /** Per second, during the finding and before. */
+  subject?: Subject;
+  /** The answer in large letters. `title` says what kind of incident it is. */
+  headline?: { title: string; before: string; subject: string; after: string };
+  /** What clients notice. */
+  effect?: string | null;
+  first_step?: string;
+  /** The daemon did not look beyond `until_unix_ms`. */
+  may_still_last?: boolean;
+  /** During the finding and before. */
   rate?: number;
   usual_rate?: number;
+  /** Of both, such as `requests/s` or `ms`. Empty if it has no rate. */
+  unit?: string;
   raft_group_id: number | null;
   leader: string | null;
   /** Null if not known. */
@@ -48,6 +69,10 @@ export interface Findings {
   returning?: Finding[];
   /** Null if no node has restarted. Older daemons don't say it. */
   restarts?: { summary: string; since_unix_ms: number } | null;
+  /** What to say if no warning lasts. If it is not `known`, this is no all-clear. */
+  quiet?: { known: boolean; text: string };
+  /** The usual count per second of each row, by its id: for each series, and for `patterns`. */
+  baselines?: Record<string, Record<string, number> | undefined>;
 }
 
 /** Without a time range, the daemon looks at the last 24 hours. */
@@ -62,15 +87,14 @@ export function headlineOf({ findings, generated_at }: Findings): Finding | unde
   const lasting = findings.filter(({ until_unix_ms }) => until_unix_ms === null);
   const isUrgent = ({ severity }: Finding) => severity === "warning";
   const ended = findings
-    .filter((one) => isUrgent(one) && (one.until_unix_ms ?? 0) > now - RECENT_MS)
+    .filter((one) => isUrgent(one) && !one.part_of && (one.until_unix_ms ?? 0) > now - RECENT_MS)
     .sort((a, b) => (b.until_unix_ms ?? 0) - (a.until_unix_ms ?? 0));
-  // That one node leads most writes slows nothing down, so it is no answer to "why is the store slow?".
-  const first = lasting.find(isUrgent) ?? ended[0] ?? lasting.find(({ kind }) => kind !== "leader_skew");
-  // Many reads with GET can be one pass through all keys, which says more.
-  const isPass = ({ kind, part_of, until_unix_ms: until }: Finding) =>
-    kind === "scan" && part_of === idOf(first) && (until === null) === (first.until_unix_ms === null);
-  return first?.kind === "hot_reads" ? (findings.find(isPass) ?? first) : first;
+  // What needs no attention is the answer only if the picture can show it.
+  const hasRows = ({ bucket_ids, subject }: Finding) => bucket_ids.length > 0 || isAboutKeys(subject);
+  return lasting.find(isUrgent) ?? ended[0] ?? lasting.find(hasRows);
 }
+
+export const isAboutKeys = (subject?: Subject) => ["key", "pattern", "table"].includes(subject?.kind ?? "");
 
 /** How links name a finding: `kind:series:since`, then its first row, if it has one. */
 export const idOf = ({ kind, series, since_unix_ms, bucket_ids }: Finding) =>

@@ -21,9 +21,12 @@ export function joinFrom(matrix: Matrix | null): number | null {
   return first < 0 ? null : matrix.columns[first];
 }
 
-/** Whether rows may be missing. If such a row is in the next answer, we would not have its old columns. */
+/**
+ * Whether rows may be missing. If such a row is in the next answer, we would not have its old columns. Which patterns get a row
+ * depends on the whole time.
+ */
 function mayHideRows(matrix: Matrix): boolean {
-  return matrix.rowsDropped > 0 || warns(matrix.fanout, "row_limit_reached");
+  return matrix.by === "pattern" || matrix.rowsDropped > 0 || warns(matrix.fanout, "row_limit_reached");
 }
 
 /**
@@ -31,7 +34,7 @@ function mayHideRows(matrix: Matrix): boolean {
  * don't fit. Then ask for all columns again.
  */
 export function joinColumns(old: Matrix, fresh: Matrix, keepFrom = Number.NEGATIVE_INFINITY): Matrix | null {
-  if (old.series !== fresh.series || old.byKey !== fresh.byKey || old.stepMs !== fresh.stepMs) return null;
+  if (old.series !== fresh.series || old.by !== fresh.by || old.stepMs !== fresh.stepMs) return null;
   if (mayHideRows(fresh) || mayHideRows(old) || answering(old) !== answering(fresh)) return null;
   const join = old.columns.indexOf(fresh.columns[0]);
   const overlap = lastComplete(old) + 1 - join;
@@ -106,6 +109,7 @@ function joined(old: Matrix, fresh: Matrix, pairs: Pair[], first: number, join: 
   return {
     ...fresh,
     ...nodesOf(old, fresh, first),
+    isMeasured: old.isMeasured && fresh.isMeasured,
     history: joinHistory(old.history, fresh.history, fresh.columns[0]),
     columns: sequence(old.columns, fresh.columns, first, join, new Float64Array(width)),
     columnNodes: sequence(old.columnNodes, fresh.columnNodes, first, join, new Uint16Array(width)),

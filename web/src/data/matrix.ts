@@ -10,6 +10,9 @@ import type { History } from "./history";
 export type Series = "reads" | "writes" | "read_bytes" | "write_bytes";
 export const SERIES: readonly Series[] = ["writes", "reads", "write_bytes", "read_bytes"];
 
+/** What the rows are. The counts of keys and patterns are estimates, and those of keys are lower bounds. */
+export type By = "range" | "key" | "pattern";
+
 /** One row, without its cells. Keys are byte strings: one UTF-16 unit per byte, so that `<` compares bytes. */
 export interface Row {
   id: string;
@@ -82,15 +85,17 @@ export const idAt = (ids: Ids | null, cell: number) => (ids?.cells[cell] ? ids.k
 /** Something with much more or much less traffic than at another time. Rates are per second. */
 export interface Change {
   kind: "new" | "gone" | "grown" | "shrunk";
-  of: "key" | "table" | "range" | "node";
+  of: "key" | "pattern" | "table" | "range" | "node";
   /** What people call it. */
   name: string;
   /** Its row, or null. Keys have rows only in the matrix of the keys. */
   bucket_id: string | null;
   rate: number;
   rate_before: number;
-  /** For example `user:42 (hash): 527 requests/s, before 12 requests/s`. */
-  summary: string;
+  /** Only the hottest keys are recorded, so the smaller rate is the most that it can have been. */
+  at_most?: boolean;
+  /** Of all traffic. It orders the changes. */
+  share?: number;
 }
 
 /** What the answer to a comparison adds to a matrix. */
@@ -104,6 +109,8 @@ export interface Comparison {
   coverage_before?: Covered[];
   /** The most important first. */
   changes: Change[];
+  /** The same for key patterns, if the session may see them. */
+  pattern_changes?: Change[];
 }
 
 export interface Matrix {
@@ -138,8 +145,9 @@ export interface Matrix {
   coverage: Covered[] | null;
   /** Null if the daemon has no history. */
   history: History | null;
-  /** The rows are keys, not ranges. Their counts are estimates: the true ones are at least as high. */
-  byKey: boolean;
+  by: By;
+  /** The totals of keys or patterns are from the nodes' metrics. Samples only divide them. */
+  isMeasured: boolean;
 }
 
 /** Nodes count up to 2^64 − 1. The true count may be higher. Doubles are a little less exact. */

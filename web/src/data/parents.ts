@@ -18,6 +18,7 @@ export interface Parent {
 /** The largest ranges come first. */
 export const parentsOf = once((matrix): Parent[] => {
   const found: Parent[] = [];
+  if (matrix.by !== "range") return found;
   for (const rows of sameStart(matrix.rows)) {
     // The smallest range has no children.
     for (const row of rows.slice(0, -1)) {

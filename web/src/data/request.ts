@@ -1,6 +1,6 @@
 /** Requests to the daemon, and their possible results. */
 
-import type { Fanout, Matrix, Series } from "./matrix";
+import type { By, Fanout, Matrix, Series } from "./matrix";
 import { fanoutOf } from "./matrix";
 
 export interface Ask {
@@ -9,8 +9,7 @@ export interface Ask {
   node?: string;
   /** Compare with the traffic so many milliseconds earlier. 0: only one time. */
   compare?: number;
-  /** Ask for the keys with the most traffic, not for ranges. */
-  byKey?: boolean;
+  by?: By;
   /** Unix milliseconds; `to` is excluded. */
   from?: number;
   to?: number;
@@ -53,10 +52,10 @@ const PREFIX = /^(.*)\/admin\/keyviz\//.exec(globalThis.location?.pathname ?? ""
 export const ADMIN_API = `${PREFIX}/admin/api/v1`;
 export const API = `${ADMIN_API}/keyviz`;
 
-export function matrixUrl({ series, node, compare, byKey, from, to }: Ask): string {
+export function matrixUrl({ series, node, compare, by = "range", from, to }: Ask): string {
   const query = new URLSearchParams({ series });
   if (node) query.set("node", node);
-  if (byKey) query.set("by", "key");
+  if (by !== "range") query.set("by", by);
   if (compare) query.set("shift_ms", String(compare));
   return `${API}/${compare ? "compare" : "matrix"}?${withTimes(query, from, to)}`;
 }
@@ -69,7 +68,7 @@ function withTimes(query: URLSearchParams, from?: number, to?: number): URLSearc
 
 /** Without a time range, the answer covers the last 24 hours. */
 export function findingsUrl(from?: number, to?: number): string {
-  return `${API}/findings?${withTimes(new URLSearchParams(), from, to)}`;
+  return `${API}/findings?${withTimes(new URLSearchParams({ baselines: "true" }), from, to)}`;
 }
 
 /** The address of a file with all series. `keyviz-fanout open` shows it. */

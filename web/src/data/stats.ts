@@ -1,7 +1,8 @@
 /** Sums and peaks of the visible cells, per row and per column. */
 
+import { gapColumns } from "./gaps";
 import type { Matrix } from "./matrix";
-import { latestColumn, newestFrom } from "./matrix";
+import { latestColumn, newestFrom, once, spacingMs } from "./matrix";
 import { parentsOf } from "./parents";
 
 /** Compares two values for `sort`, in ascending order. */
@@ -192,3 +193,30 @@ export function hottestRow(stats: WindowStats): RowStats | null {
 
 /** The largest total of a row. It can be larger than that of the hottest row, because of bookkeeping. */
 export const largestTotal = ({ all }: WindowStats) => all.reduce((most, row) => Math.max(most, row.total), 0);
+
+/** The mean count per window of a row, without the windows that are not recorded. */
+export function meanOf(matrix: Matrix, row: number, { from, to }: ColumnRange): number {
+  const { columns, values } = matrix;
+  let sum = 0;
+  for (let column = from; column < to; column++) sum += values[row * columns.length + column] || 0;
+  return sum / Math.max(to - from - (matrix.before ? 0 : gapColumns(matrix, from, to)), 1);
+}
+
+/** What the rows have now: the mean of the last complete columns, because a single short window has much noise. */
+export interface Recent extends ColumnRange {
+  /** The count per window of each row. */
+  rows: Float64Array;
+  total: number;
+}
+
+const RECENT_MS = 10_000;
+/** Nodes sample one write in 16, so a queue with one message a second has no sample in most times of ten seconds. */
+const RECENT_SAMPLED_MS = 60_000;
+
+export const recentOf = once((matrix): Recent => {
+  const to = Math.max(latestColumn(matrix), 0) + 1;
+  const ms = matrix.by === "range" ? RECENT_MS : RECENT_SAMPLED_MS;
+  const from = Math.max(to - Math.ceil(ms / spacingMs(matrix)), 0);
+  const rows = Float64Array.from(matrix.rows, (_, row) => meanOf(matrix, row, { from, to }));
+  return { rows, total: rows.reduce((a, b) => a + b, 0), from, to };
+});

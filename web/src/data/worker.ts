@@ -33,7 +33,12 @@ async function ask(url: string): Promise<Answer> {
       .map((name) => response.headers.get(name))
       .join();
     const answeredBy = response.headers.get("x-keyviz-answered-by");
-    return { ...(await read(response)), answeredBy, generation, saved: response.headers.has("x-keyviz-saved") };
+    return {
+      ...(await read(response, new Decoder(url.includes("by=pattern")))),
+      answeredBy,
+      generation,
+      saved: response.headers.has("x-keyviz-saved"),
+    };
   } catch (error) {
     const [status, code] = error instanceof Unreachable ? [0, ""] : [-1, "decode"];
     return { failure: { status, code, message: String((error as Error).message ?? error), fanout: null } };
@@ -41,8 +46,7 @@ async function ask(url: string): Promise<Answer> {
 }
 
 /** Decodes a body while it arrives. */
-async function read({ body }: Response): Promise<{ matrix: Matrix; arrivedAt: number }> {
-  const decoder = new Decoder();
+async function read({ body }: Response, decoder: Decoder): Promise<{ matrix: Matrix; arrivedAt: number }> {
   const reader = body?.getReader();
   let arrivedAt = 0;
   try {

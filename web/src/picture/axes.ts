@@ -1,10 +1,13 @@
 /** Writes the times below the picture, what the rows are on its left, and how much they have on its right. */
 
-import { shorten, shortStart } from "../text/keys";
-import { percent } from "../text/numbers";
+import { shorten, startText } from "../text/keys";
+import { shortNames, without } from "../text/names";
+import { percent, unitOf } from "../text/numbers";
 import { ticks, zone } from "../text/times";
+import type { Part } from "./bands";
 import type { Frame } from "./chart";
 import { places } from "./chart";
+import { LINE } from "./layout";
 import { placeOfTime, timeAt } from "./view";
 
 export function drawTimes(into: CanvasRenderingContext2D, frame: Frame): void {
@@ -38,74 +41,90 @@ export function drawTimes(into: CanvasRenderingContext2D, frame: Frame): void {
   }
 }
 
-/** Two names need at least this many pixels between their middles. */
-const LINE = 15;
+/** How many letters of a name have room. */
+export const lettersOf = ({ layout: { names, text } }: Frame) => Math.floor(names.w / (text * 0.52));
+
+interface Label {
+  at: number;
+  name: string;
+  figure: string;
+  colour: string;
+}
+
+export function drawNames(into: CanvasRenderingContext2D, frame: Frame): void {
+  const { groups, layout, matrix, palette, prefix, unusual } = frame;
+  const { names, plot, shares, text } = layout;
+  const labels = labelsOf(frame);
+  const short = shortNames(
+    labels.map(({ name }) => without(prefix, name)),
+    lettersOf(frame),
+  );
+  labels.forEach(({ at, colour, figure }, nth) => void write(into, frame, at, short[nth], figure, colour));
+  for (const group of groups) {
+    const hot = matrix.by === "range" && unusual.find((one) => one.row < group.rowEnd && one.rowEnd > group.row);
+    const [top, bottom] = edgesOf(frame, group);
+    into.fillStyle = hot ? colourOf(frame, hot) : palette["line-strong"];
+    if (bottom > top && group.name) into.fillRect(plot.x - 7, top, 2, bottom - top);
+  }
+  if (matrix.by === "range") return;
+  into.fillStyle = palette.muted;
+  into.font = `600 ${text}px ${palette.font}`;
+  into.textAlign = "left";
+  // A long prefix goes on above the cells.
+  const heading = prefix && `${shorten(prefix, Math.floor(plot.w / text) + lettersOf(frame))}…`;
+  into.fillText(heading, Math.max(names.w - into.measureText(heading).width, 4), plot.y - 12);
+  into.font = `400 ${text - 1}px ${palette.font}`;
+  const unit = `${unitOf(matrix)}/s`;
+  into.fillText(unit, Math.min(shares.x, shares.x + shares.w - 2 - into.measureText(unit).width), plot.y - 12);
+}
+
+const colourOf = ({ palette }: Frame, { isLess }: Frame["unusual"][number]) => (isLess ? palette.less : palette.hot);
+
+/** Where the visible part of these rows begins and ends. */
+function edgesOf(frame: Frame, { row, rowEnd }: Part): [top: number, bottom: number] {
+  const { end, y } = places(frame);
+  const { plot } = frame.layout;
+  return [Math.max(y(row), plot.y), Math.min(end(rowEnd), plot.y + plot.h)];
+}
 
 /**
  * What is unusual always has its name. If rows are high enough, the others have theirs, too. Otherwise, each group has
  * one. With a single group in view, it is some of the rows.
  */
-export function drawNames(into: CanvasRenderingContext2D, frame: Frame): void {
-  const { groups, layout, matrix, palette, recent, shown, unusual, view } = frame;
-  const { plot, text } = layout;
-  const { down, end, y } = places(frame);
-  const taken: number[] = [];
-  const isFree = (at: number) =>
-    at >= plot.y + 4 && at <= plot.y + plot.h - 4 && taken.every((other) => Math.abs(other - at) >= LINE);
-  const middle = (row: number, rowEnd: number) =>
-    (Math.max(y(row), plot.y) + Math.min(end(rowEnd), plot.y + plot.h)) / 2;
-  const colourOf = ({ isLess }: Frame["unusual"][number]) => (isLess ? palette.less : palette.hot);
-  for (const one of unusual) {
-    const { name, row, rowEnd, rate } = one;
-    const at = middle(row, rowEnd);
-    if (rowEnd <= view.y0 || row >= view.y1 || !isFree(at)) continue;
-    taken.push(at);
-    write(into, frame, at, shorten(name, Math.floor(layout.names.w / (text * 0.61))), rate, colourOf(one));
-  }
-  const share = (row: number, rowEnd: number) => {
-    let sum = 0;
-    for (let at = row; at < rowEnd; at++) sum += recent.rows[shown[at]];
-    return recent.total > 0 && !matrix.before ? percent(sum / recent.total) : "";
+function labelsOf(frame: Frame): Label[] {
+  const { groups, matrix, palette, recent, shown, unusual, view } = frame;
+  const { down } = places(frame);
+  const labels: Label[] = [];
+  const put = (part: Part, name: string, figure: string, colour = palette.muted) => {
+    const [top, bottom] = edgesOf(frame, part);
+    const places = [(top + bottom) / 2, ...(part.rowEnd - part.row > 1 ? [top + 7, bottom - 7] : [])];
+    const at = places.find((at) => labels.every((other) => Math.abs(other.at - at) >= LINE - 1));
+    if (at !== undefined && bottom > top) labels.push({ at, name, figure, colour });
   };
+  const amount = ({ row, rowEnd }: Part) => {
+    const sum = shown.subarray(row, rowEnd).reduce((sum, at) => sum + recent.rows[at], 0);
+    if (recent.total === 0 || matrix.before) return "";
+    return matrix.by === "range" ? percent(sum / recent.total) : sum > 0 ? frame.speed(sum) : "";
+  };
+  for (const one of unusual) put(one, one.name, one.rate, colourOf(frame, one));
   const inView = groups.filter(({ row, rowEnd }) => rowEnd > view.y0 && row < view.y1);
-  if (down < LINE && inView.length > 1) {
-    for (const { name, row, rowEnd } of inView) {
-      const hot = unusual.find((one) => one.row < rowEnd && one.rowEnd > row);
-      const [top, bottom] = [Math.max(y(row), plot.y), Math.min(end(rowEnd), plot.y + plot.h)];
-      into.fillStyle = hot ? colourOf(hot) : palette["line-strong"];
-      into.fillRect(plot.x - 7, top, 2, bottom - top);
-      const at = [middle(row, rowEnd), top + 7, bottom - 7].find(isFree);
-      if (at === undefined) continue;
-      taken.push(at);
-      const hasRoom = at === middle(row, rowEnd) && bottom - top > 2 * LINE && !hot;
-      // What is hot has its own figure. Beside it, the share of the others would look like a contradiction.
-      write(into, frame, at, name, hot ? "" : share(row, rowEnd), palette.muted, hasRoom ? 2 : 1);
-    }
-    return;
+  if (down < LINE - 1 && inView.length > 1 && matrix.by !== "pattern") {
+    // What is hot has its own figure. Beside it, the share of the others would look like a contradiction.
+    const isHot = ({ row, rowEnd }: Part) => unusual.some((one) => one.row < rowEnd && one.rowEnd > row);
+    for (const group of inView) put(group, group.name, isHot(group) ? "" : amount(group));
+    return labels;
   }
-  const every = Math.max(1, 2 ** Math.ceil(Math.log2((LINE * 1.4) / down)));
-  const first = Math.max(Math.floor(view.y0 / every) * every, 0);
-  for (let row = first; row < Math.min(view.y1, shown.length); row += every) {
-    const at = middle(row, row + 1);
-    if (!isFree(at)) continue;
-    taken.push(at);
-    const name = shortStart(matrix.rows[shown[row]], Math.floor(layout.names.w / (text * 0.56)));
-    write(into, frame, at, name, down >= LINE ? share(row, row + 1) : "", palette.muted);
+  const every = down >= LINE - 1 ? 1 : 2 ** Math.ceil(Math.log2((LINE * 1.5) / down));
+  for (
+    let row = Math.max(Math.floor(view.y0 / every) * every, 0);
+    row < Math.min(view.y1, shown.length);
+    row += every
+  ) {
+    const part = { row, rowEnd: row + 1 };
+    if (unusual.some((one) => one.row === row && one.rowEnd === row + 1)) continue;
+    put(part, startText(matrix.rows[shown[row]]), every === 1 ? amount(part) : "");
   }
-}
-
-/** Shortens a text that is too wide. If there is room for two lines, the last word gets its own. */
-function linesOf(into: CanvasRenderingContext2D, name: string, width: number, most: number): string[] {
-  // Slightly narrower letters are still readable.
-  const isWide = (text: string) => into.measureText(text).width > width * 1.15;
-  if (!isWide(name)) return [name];
-  const space = name.lastIndexOf(" ");
-  if (most > 1 && space > 0) {
-    return [name.slice(0, space), name.slice(space + 1)].flatMap((line) => linesOf(into, line, width, 1));
-  }
-  let length = name.length;
-  while (length > 1 && isWide(`${name.slice(0, length)}…`)) length--;
-  return [`${name.slice(0, length).trimEnd()}…`];
+  return labels;
 }
 
 /** Writes a name on the left, and a figure on the right. */
@@ -116,17 +135,14 @@ export function write(
   name: string,
   figure: string,
   colour: string,
-  lines = 1,
 ): void {
-  const isHot = colour === palette.hot || colour === palette.less;
+  const isHot = colour !== palette.muted && colour !== palette.text;
   into.textBaseline = "middle";
   into.textAlign = "right";
-  into.font = isHot ? `700 ${text}px ${palette.mono}` : `400 ${text + 0.5}px ${palette.font}`;
+  into.font = isHot ? `700 ${text}px ${palette.font}` : `400 ${text}px ${palette.font}`;
   into.fillStyle = isHot ? colour : palette.text;
-  const parts = linesOf(into, name, names.w, lines);
-  parts.forEach((part, nth) => {
-    into.fillText(part, names.x + names.w, at + (nth - (parts.length - 1) / 2) * (text + 2), names.w);
-  });
+  // Letters get narrower if the name is too wide.
+  into.fillText(name, names.x + names.w, at, names.w - 2);
   into.textAlign = "left";
   into.font = `${colour === palette.muted ? 400 : 700} ${text}px ${palette.font}`;
   into.fillStyle = colour;

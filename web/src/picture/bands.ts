@@ -3,7 +3,7 @@
  * two pixels is easily missed. Between groups of rows, there is a gap.
  */
 
-const HOT = 22;
+export const HOT = 22;
 const GAP = 3;
 /** At most this part of the height is for several unusual rows. Each of them then has less than `HOT`. */
 const MOST = 0.35;

@@ -1,11 +1,12 @@
 /** Draws one frame of the chart: cells, marks, axes and the total. The PNG uses it, too. */
 
+import type { Lane } from "../data/lanes";
 import type { Matrix } from "../data/matrix";
-import type { WindowStats } from "../data/stats";
-import type { Recent } from "../data/usual";
-import type { Group } from "../text/prefixes";
+import type { Recent, WindowStats } from "../data/stats";
+import type { Group } from "../text/names";
 import { drawNames, drawTimes } from "./axes";
 import type { Bands } from "./bands";
+import { drawLanes } from "./lanes";
 import type { Layout } from "./layout";
 import type { Block } from "./marks";
 import { idleColumns, incompleteColumns, missingTimes } from "./marks";
@@ -38,6 +39,11 @@ export interface Frame {
   /** Device pixels per CSS pixel. */
   ratio: number;
   groups: Group[];
+  /** What nearly all names begin with. */
+  prefix: string;
+  lanes: Lane[];
+  /** The rate of a count per window. */
+  speed(count: number): string;
   /** Rows that need room and a name, because their traffic is unusual, or has changed. */
   unusual: (Group & { rate: string; isLess?: boolean })[];
   /** Where writes fail. */
@@ -70,6 +76,7 @@ export function drawChart(into: CanvasRenderingContext2D, tiles: Tile[], frame: 
   drawNames(into, frame);
   drawTotal(into, frame);
   drawLatency(into, frame);
+  drawLanes(into, frame);
   drawCoverage(into, frame);
   drawTurns(into, frame);
 }
@@ -103,7 +110,7 @@ function paintGround(into: CanvasRenderingContext2D, frame: Frame): void {
   fillIncompleteColumns(into, frame, frame.ground.short);
   // Keys that are not recorded are unknown, but not if there was nothing to record.
   into.fillStyle = frame.palette.surface;
-  for (const [from, to] of frame.matrix.byKey ? idleColumns(frame.matrix) : [])
+  for (const [from, to] of frame.matrix.by === "key" ? idleColumns(frame.matrix) : [])
     into.fillRect(x(from), plot.y, x(to) - x(from), plot.h);
   into.fillStyle = `rgb(${NOT_COUNTED.join(" ")})`;
   for (const { row, rowEnd, column, columnEnd } of frame.uncounted) {

@@ -1,21 +1,20 @@
 /** Where a finding is in the picture. */
 
 import type { Finding } from "../data/findings";
+import { isAboutKeys } from "../data/findings";
 import type { Matrix } from "../data/matrix";
 import { spacingMs } from "../data/matrix";
-import { startText } from "../text/keys";
+import { coveringRow, matches } from "../data/patterns";
+import { keyText } from "../text/keys";
 import type { Block } from "./marks";
 import type { Cell } from "./pool";
 import type { Zoom } from "./zoomref";
 
 /** Returns a function that says whether a row is among those that the finding is about. Rows are indices into the matrix. */
-export function affectedBy(finding: Finding, { byKey, rows }: Matrix): (row: number) => boolean {
-  const { kind, shape, top_keys } = finding;
+export function affectedBy(finding: Finding, matrix: Matrix): (row: number) => boolean {
+  if (matrix.by !== "range") return affectedKeys(finding, matrix);
+  const { rows } = matrix;
   const buckets = new Set(finding.bucket_ids);
-  if (byKey) {
-    const keys = kind === "hot_key" || shape === "one_key" ? top_keys.slice(0, 1) : top_keys;
-    return (row) => keys.includes(startText(rows[row]));
-  }
   if (buckets.size === 0 || rows.some(({ id }) => buckets.has(id))) return (row) => buckets.has(rows[row].id);
   // The rows have changed since then, for example by a split.
   const [first, last] = [atob(finding.start), atob(finding.end)];
@@ -25,6 +24,26 @@ export function affectedBy(finding: Finding, { byKey, rows }: Matrix): (row: num
   };
 }
 
+/** The same for rows of keys or patterns. */
+function affectedKeys({ kind, shape, subject, top_keys }: Finding, { by, rows }: Matrix): (row: number) => boolean {
+  if (subject?.kind === "table") return (row) => rows[row].start.startsWith(`dynamodb://${subject.table}/`);
+  if (subject?.kind === "pattern" && by === "key") return (row) => matches(subject.pattern, keyText(rows[row].start));
+  const rowOf = (id: string, text: string) => {
+    const own = rows.findIndex((row) => row.id === id || keyText(row.start) === text);
+    return own < 0 ? coveringRow(rows, text) : own;
+  };
+  let found: number[] = [];
+  if (subject?.kind === "key") found = [rowOf(`key:${subject.key}`, keyText(atob(subject.key)))];
+  else if (subject?.kind === "pattern") found = [rowOf("", subject.pattern)];
+  // The hottest keys of a range are only examples, unless one of them has most of its traffic.
+  else if (kind === "hot_key" || shape === "one_key") found = top_keys.slice(0, 1).map((key) => rowOf("", key));
+  return (row) => found.includes(row);
+}
+
+/** Whether the finding is about some rows, not about all of them or about something else. */
+export const hasRows = ({ bucket_ids, subject }: Finding, { by }: Matrix) =>
+  bucket_ids.length > 0 || (by !== "range" && isAboutKeys(subject));
+
 /** The affected cells, or null if they are not in the picture. `shown` are the rows shown, as indices into the matrix. */
 export function findingBlock(finding: Finding, matrix: Matrix, shown: Uint32Array): Block | null {
   const { columns } = matrix;
@@ -32,7 +51,7 @@ export function findingBlock(finding: Finding, matrix: Matrix, shown: Uint32Arra
   const column = columns.findIndex((time) => time > finding.since_unix_ms);
   const columnEnd = columns.findLastIndex((time) => time <= until) + 1;
   if (column < 0 || columnEnd <= column) return null;
-  if (finding.bucket_ids.length === 0) return { row: 0, rowEnd: shown.length, column, columnEnd };
+  if (!hasRows(finding, matrix)) return { row: 0, rowEnd: shown.length, column, columnEnd };
   const isAffected = affectedBy(finding, matrix);
   const row = shown.findIndex(isAffected);
   if (row < 0) return null;
@@ -52,11 +71,12 @@ export function zoomToFinding({ since_unix_ms: since, until_unix_ms: until }: Fi
 
 /** The hottest affected cell in the first window. Null if no row is affected more than others. */
 export function findingCell(finding: Finding, matrix: Matrix, shown: Uint32Array): Cell | null {
-  const block = finding.bucket_ids.length > 0 && findingBlock(finding, matrix, shown);
+  const block = hasRows(finding, matrix) && findingBlock(finding, matrix, shown);
   if (!block) return null;
   const { column, rowEnd } = block;
   const count = (row: number) => matrix.values[shown[row] * matrix.columns.length + column];
   let { row } = block;
-  for (let next = row + 1; next < rowEnd; next++) if (count(next) > count(row)) row = next;
+  const isAffected = affectedBy(finding, matrix);
+  for (let next = row + 1; next < rowEnd; next++) if (isAffected(shown[next]) && count(next) > count(row)) row = next;
   return { row, column };
 }

@@ -1,7 +1,7 @@
 /** Reads the colours of the style sheet, because a canvas can't use CSS variables. */
 
-const NAMES = ["text", "muted", "line", "surface", "line-strong", "amber", "bar", "hot", "less"] as const;
-export type Palette = Record<(typeof NAMES)[number], string> & { font: string; mono: string; isDark: boolean };
+const NAMES = ["text", "muted", "line", "surface", "line-strong", "amber", "bad", "bar", "hot", "less"] as const;
+export type Palette = Record<(typeof NAMES)[number], string> & { font: string; isDark: boolean };
 
 /** The colours and the font of the current theme. */
 export function readPalette(host: HTMLElement): Palette {
@@ -14,8 +14,6 @@ export function readPalette(host: HTMLElement): Palette {
     palette[name] = getComputedStyle(probe).color;
   }
   palette.font = getComputedStyle(host).fontFamily;
-  probe.className = "key";
-  palette.mono = getComputedStyle(probe).fontFamily;
   const [red] = /\d+/.exec(palette.surface) ?? [];
   palette.isDark = Number(red) < 128;
   probe.remove();

@@ -4,7 +4,7 @@
  */
 
 import { SAME } from "../data/changes";
-import { FIRST_HOT } from "../data/usual";
+import { FIRST_HOT } from "../data/shades";
 
 export type RampName = "viridis" | "inferno" | "cividis";
 

@@ -2,7 +2,7 @@
 
 import { isGap, runs } from "../data/gaps";
 import { expectedColumns, isUnaligned } from "../data/matrix";
-import { noun, span } from "../text/numbers";
+import { span, unitOf } from "../text/numbers";
 import { write } from "./axes";
 import type { Frame } from "./chart";
 import { places } from "./chart";
@@ -21,10 +21,11 @@ export function drawTotal(into: CanvasRenderingContext2D, frame: Frame): void {
   const all = (column: number) => columnTotals[column];
   const usual = (column: number) => columnTotals[column] - excess[column];
   const [from, to] = inView(frame);
-  let most = 0;
-  for (let column = from; column < to; column++) most = Math.max(most, all(column), usual(column));
+  const most = heightOf(columnTotals.slice(from, to), (column) =>
+    excess[from + column] !== 0 ? Math.max(all(from + column), usual(from + column)) : 0,
+  );
   if (most === 0) return;
-  const quiet = area(frame, total, (column) => Math.min(all(column), usual(column)) / most);
+  const quiet = area(frame, total, (column) => Math.min(all(column), usual(column), most) / most);
   into.fillStyle = palette.bar;
   into.fill(quiet);
   into.save();
@@ -44,6 +45,10 @@ export function drawTotal(into: CanvasRenderingContext2D, frame: Frame): void {
   into.fill(more);
   into.fillStyle = palette.less;
   into.fill(less);
+  // A white line breaks the bars that are higher than there is room for.
+  into.fillStyle = palette.surface;
+  for (const [first, end] of runs(to, (column) => column >= from && all(column) > most))
+    into.fillRect(x(first), total.y + 5, Math.max(x(end) - x(first), 1), LINE);
   // Bars are lower if nodes are missing. They are pale, because the traffic has not dropped.
   const incomplete = new Path2D();
   for (const [first, end] of incompleteColumns(matrix)) incomplete.rect(x(first), total.y, x(end) - x(first), total.h);
@@ -52,12 +57,25 @@ export function drawTotal(into: CanvasRenderingContext2D, frame: Frame): void {
   into.fill(incomplete);
   into.restore();
   const isPart = view.y0 > 0 || view.y1 < frame.shown.length;
-  const what = noun(matrix.series, matrix.byKey);
+  const what = matrix.by === "range" ? unitOf(matrix) : "writes";
   write(into, frame, total.y + total.h / 2, isPart ? `${what} in view` : `all ${what}`, frame.totalRate, palette.text);
 }
 
+/**
+ * The sum that fills the height. A short peak without a warning, such as an import, is cut off: everything else would be flat.
+ *
+ * @param unusual the height that a column needs because of a warning
+ */
+function heightOf(totals: Float64Array, unusual: (column: number) => number): number {
+  const needed = totals.reduce((most, _, column) => Math.max(most, unusual(column)), 0);
+  const busy = totals.filter(Boolean).sort();
+  const [common = 0, peak = 0] = [busy[Math.floor((busy.length - 1) * 0.9)], busy.at(-1)];
+  return Math.max(needed, peak > 4 * Math.max(common, needed) ? 2 * common : peak);
+}
+
 export interface Latency {
-  command: string;
+  /** For example "SET takes". */
+  name: string;
   /** It is the incident. */
   isSlow: boolean;
   /** Milliseconds, with the end of their window. */
@@ -88,8 +106,8 @@ export function drawLatency(into: CanvasRenderingContext2D, frame: Frame): void 
   into.strokeStyle = colour;
   into.lineWidth = latency.isSlow ? 2.5 : 1.5;
   into.stroke(line);
-  const now = latency.values.findLast(({ ms }) => ms !== null)?.ms;
-  write(into, frame, y + h / 2, `${latency.command} takes`, now ? span(now) : "", colour);
+  const now = latency.values.slice(-4).findLast(({ ms }) => ms !== null)?.ms;
+  write(into, frame, y + h / 2, latency.name, now ? span(now) : "", colour);
 }
 
 function inView({ matrix, view }: Frame): [from: number, to: number] {

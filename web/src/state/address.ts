@@ -2,7 +2,7 @@
 
 import { batch, computed, effect } from "@preact/signals";
 import { finding, followLink } from "./findings";
-import { asksForKeys, rowsBy } from "./history";
+import { askedRows, rowsBy } from "./history";
 import {
   brightness,
   changeByPage,
@@ -24,7 +24,7 @@ import { includeLinkedTimes, rangeText, read, write } from "./url";
 
 /** Bookmarks don't keep what the page decided, unless they point to one of its rows. */
 const rowsByInAddress = computed(() =>
-  !rowsBy.value && asksForKeys.value && (pinned.value || zoom.value.rows || filter.value) ? "key" : rowsBy.value,
+  askedRows.value !== "range" && (pinned.value || zoom.value.rows || filter.value) ? askedRows.value : rowsBy.value,
 );
 
 export const pageState = computed<PageState>(() => ({

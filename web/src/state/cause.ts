@@ -36,8 +36,8 @@ let timer = 0;
 export function inspect(cell: CellRef | null): void {
   const current = matrix.peek();
   if (!cell || !current) return;
-  if (current.byKey || current.before || isGap(current, current.columns.indexOf(cell.time))) {
-    // Nodes know nothing more about a single key, a comparison, or a time without data.
+  if (current.by !== "range" || current.before || isGap(current, current.columns.indexOf(cell.time))) {
+    // Nodes know nothing more about a key, a pattern, a comparison, or a time without data.
     pinned.value = cell;
     return;
   }

@@ -2,8 +2,7 @@
 
 import { computed, signal } from "@preact/signals";
 import { API } from "../data/request";
-import { follow } from "./follow";
-import { matrix } from "./store";
+import { followPicture } from "./follow";
 
 /** One value for each column. Null: not known, or the command was not used. */
 type Values = (number | null)[];
@@ -58,13 +57,7 @@ export const slowest = computed(() => {
 
 /** Asks for the time of the picture. */
 export function followCommands(): void {
-  const columns = () => matrix.value?.columns ?? [];
-  follow<Commands>(
-    // New columns at the end are no other time.
-    () => (columns().length > 0 ? String(Math.round(columns()[0] / 600_000)) : null),
-    () => `${API}/commands?from_unix_ms=${columns()[0]}&to_unix_ms=${Number(columns().at(-1)) + 1}`,
-    (answer) => {
-      commands.value = answer;
-    },
-  );
+  followPicture<Commands>(`${API}/commands?`, (answer) => {
+    commands.value = answer;
+  });
 }

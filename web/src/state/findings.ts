@@ -8,7 +8,7 @@ import type { Failure } from "../data/request";
 import { findingsUrl, getJson } from "../data/request";
 import { findingCell, zoomToFinding } from "../picture/finding";
 import { inspect } from "./cause";
-import { asksForKeys, rowsBy } from "./history";
+import { askedRows, preferredRows, rowsBy } from "./history";
 import * as store from "./store";
 import type { PageState } from "./url";
 import { DEFAULTS, rangeBetween, rangeText, rangeWith } from "./url";
@@ -109,8 +109,9 @@ function turnTo(found: Finding, isClicked: boolean): void {
   store.node.value = "";
   store.compare.value = 0;
   store.range.value = rangeWith(found.since_unix_ms, store.daemonTime.peek(), store.range.peek());
-  // Keys are only recorded while they are hot, so ranges show the time before, too.
-  rowsBy.value = "range";
+  // Keys are only recorded while they are hot. Patterns and ranges show the time before, too.
+  if (isClicked && found.subject?.kind === "ranges") rowsBy.value = "range";
+  else if (rowsBy.peek() === "key") rowsBy.value = preferredRows.peek() === "pattern" ? "pattern" : "range";
   store.search("");
   coming.value = { found, isClicked };
 }
@@ -123,7 +124,7 @@ function isCurrentPicture(): boolean {
     asked.range === store.range.value &&
     asked.node === store.node.value &&
     asked.compare === store.compare.value &&
-    store.matrix.value?.byKey === asksForKeys.value
+    store.matrix.value?.by === askedRows.value
   );
 }
 
@@ -165,6 +166,8 @@ function isUntouched({ by, cell, compare, filter, finding, node, range, series, 
 
 function follow(): void {
   const found = main.value;
+  // The first picture tells the daemon's time, and whether this is a saved incident.
+  if (!store.receivedAt.value) return;
   if (!found || !follows.value || store.zoomed.value || store.pinned.value || !SERIES.includes(found.series)) return;
   const next = store.saved.value
     ? store.range.peek()
@@ -186,7 +189,10 @@ function period(): number {
   // Without an answer, ask again with the next data.
   if (findingsFailure.peek()) return 0;
   const { since_unix_ms = 0, until_unix_ms } = main.peek() ?? {};
-  return until_unix_ms === null && store.daemonTime.peek() - since_unix_ms < NEW_MS ? NEW_PERIOD_MS : PERIOD_MS;
+  const isNew = until_unix_ms === null && store.daemonTime.peek() - since_unix_ms < NEW_MS;
+  // With short windows, the daemon knows of an incident soon. Without a history, each question is much work for it.
+  const { history, stepMs } = store.matrix.peek() ?? {};
+  return isNew || (history && stepMs && stepMs < PERIOD_MS) ? NEW_PERIOD_MS : PERIOD_MS;
 }
 
 let askedAt = Number.NEGATIVE_INFINITY;
@@ -204,9 +210,10 @@ export async function askForFindings(): Promise<void> {
   });
 }
 
-/** Asks when new data arrives, but not each time. */
+/** Asks at once, so that the answer does not wait for the picture. Then asks when new data arrives, but not each time. */
 export function followFindings(): void {
   followLink(store.initial);
+  void askForFindings();
   effect(() => {
     const isUnknown = findingsFailure.peek()?.status === 404 && askedGeneration === store.generation.value;
     if (!store.receivedAt.value || document.hidden || isUnknown || Date.now() - askedAt < period()) return;
@@ -215,7 +222,7 @@ export function followFindings(): void {
   effect(askForEarlier);
   effect(() => {
     const found = chosen.value;
-    if (found && isLinked.value) untracked(() => batch(() => turnTo(found, false)));
+    if (found && isLinked.value && store.receivedAt.value) untracked(() => batch(() => turnTo(found, false)));
   });
   effect(showPlace);
   effect(follow);

@@ -2,7 +2,7 @@
 
 import { effect, untracked } from "@preact/signals";
 import { getJson } from "../data/request";
-import { generation } from "./store";
+import { generation, matrix } from "./store";
 
 const PERIOD_MS = 60_000;
 
@@ -26,8 +26,23 @@ export function follow<T>(
     [asked, askedAt] = [now, Date.now()];
     untracked(async () => {
       const answer = await getJson<T>(url());
+      // Meanwhile, somebody may have chosen something else.
+      if (asked !== now) return;
       take("json" in answer ? answer.json : null);
       if ("failure" in answer && answer.failure.status === 404) unknownTo = generation.peek();
     });
   });
+}
+
+/** With short windows, a new column is worth a question only after this time. */
+const NEWER_MS = 15_000;
+
+/** Asks for the time of the picture. `path` ends with `?` or `&`. */
+export function followPicture<T>(path: string, take: (answer: T | null) => void): void {
+  const ends = () => [matrix.value?.columns[0] ?? 0, matrix.value?.columns.at(-1) ?? 0];
+  follow<T>(
+    () => (ends()[0] ? String(ends().map((time) => Math.floor(time / NEWER_MS))) : null),
+    () => `${path}from_unix_ms=${ends()[0]}&to_unix_ms=${ends()[1] + 1}`,
+    take,
+  );
 }

@@ -2,13 +2,13 @@
 
 import { batch, effect, untracked } from "@preact/signals";
 import { joinColumns, joinFrom, withNodesOf } from "../data/join";
-import type { Matrix, Series } from "../data/matrix";
+import type { By, Matrix, Series } from "../data/matrix";
 import type { Answer } from "../data/request";
 import { matrixUrl, OVERDUE } from "../data/request";
 import { askUntilAnswered, retryNow } from "./ask";
-import { asksForKeys, hasHistory, recordedFrom } from "./history";
-import { goBackToRanges, startWithKeys } from "./keys";
+import { askedRows, hasHistory, recordedFrom } from "./history";
 import { refresh } from "./prefs";
+import { fallBack, startWithPatterns } from "./rows";
 import {
   answeredBy,
   changeByPage,
@@ -43,7 +43,7 @@ interface Question {
   range: Range;
   node: string;
   compare: number;
-  byKey: boolean;
+  by: By;
   text: string;
 }
 
@@ -53,7 +53,7 @@ function question(): Question {
     range: range.value,
     node: node.value,
     compare: compare.value,
-    byKey: asksForKeys.value,
+    by: askedRows.value,
   };
   // When we learn that there is a history, "all" means more.
   const all = asked.range.kind === "all" && hasHistory.value;
@@ -159,7 +159,7 @@ export function bounds(asked: Range): { from?: number; to?: number } {
 function take(mine: Question, answer: Answer, wholeAt: number): void {
   batch(() => {
     loading.value = false;
-    if (goBackToRanges(answer)) return;
+    if (fallBack(answer)) return;
     if ("failure" in answer) {
       // The daemon does not know the node any more. This change also sends the next request.
       if (mine.node && answer.failure.code === "invalid_query") {
@@ -177,8 +177,8 @@ function take(mine: Question, answer: Answer, wholeAt: number): void {
     last = { matrix: answer.matrix, question: mine, wholeAt };
     const { history } = answer.matrix;
     // The picture of one node is without the history.
-    if (history || (!mine.node && !mine.byKey)) recordedFrom.value = history?.from ?? null;
-    if (startWithKeys(answer.matrix)) return;
+    if (history || (!mine.node && mine.by === "range")) recordedFrom.value = history?.from ?? null;
+    if (startWithPatterns(answer.matrix)) return;
     show(answer.matrix);
     // The browser tests read when the answer arrived.
     performance.clearMarks("keyviz-data");

@@ -3,9 +3,10 @@
 import { batch, computed, signal } from "@preact/signals";
 import { codeOf, histogram } from "../data/codes";
 import { fillGaps } from "../data/gaps";
-import type { Fanout, Matrix, NodeStatus } from "../data/matrix";
+import type { Fanout, Matrix, NodeStatus, Row } from "../data/matrix";
 import { isCurrent, isUnaligned, lastComplete, spacingMs, warns, windowMs } from "../data/matrix";
 import { drawn, parentsOf, rowAt } from "../data/parents";
+import { busiestRows, REST } from "../data/patterns";
 import type { Failure } from "../data/request";
 import { hottestRow, windowStats } from "../data/stats";
 import type { Block } from "../picture/marks";
@@ -17,8 +18,9 @@ import type { Extent, View } from "../picture/view";
 import { cellsBetween, columnWith, whole } from "../picture/view";
 import type { Zoom } from "../picture/zoomref";
 import { toView, toZoom } from "../picture/zoomref";
-import { findRows } from "../text/keys";
-import { noun, span } from "../text/numbers";
+import { findRows, startText } from "../text/keys";
+import { sharedPrefix } from "../text/names";
+import { span, unitOf } from "../text/numbers";
 import type { CellRef, PageState, Range } from "./url";
 import { DEFAULTS, includeLinkedTimes, rangeOf, read } from "./url";
 
@@ -115,11 +117,36 @@ export function changeByPage(): void {
 /** The cell under the pointer or the keyboard's cursor. */
 export const cursor = signal<Cell | null>(null);
 
+/** The pattern whose keys are shown, or "". */
+export const openPattern = computed(() => /^pattern:(.+)/s.exec(filter.value)?.[1] ?? "");
+
 const found = computed(() => findRows(matrix.value?.rows ?? [], filter.value));
+/** How many rows the search has found. Of the keys of a pattern, only the busiest are shown. */
+export const foundCount = computed(() => found.value.rows.length);
+
+/** After the keys of Redis come these labels. */
+const LATER = ["dynamo", "s3", "sqs"];
+
+/** What nearly all keys or patterns begin with. It is said once, above their names. */
+export const prefix = computed(() => {
+  const { by, rows = [] } = matrix.value ?? {};
+  if (by === "range") return "";
+  const own = Array.from(found.value.rows, (row) => rows[row]).filter(({ id }) => id !== REST);
+  return sharedPrefix(own.filter(({ label }) => !LATER.includes(label)).map(startText));
+});
+
 /** The rows that the search found, as indices into the matrix. Without ranges that were split later: see `parents.ts`. */
 export const shown = computed(() => {
-  const parents = matrix.value ? parentsOf(matrix.value).map(({ row }) => row) : [];
-  return parents.length > 0 ? found.value.rows.filter((row) => !parents.includes(row)) : found.value.rows;
+  const [current, { rows }] = [matrix.value, found.value];
+  if (!current) return rows;
+  if (current.by === "key") return openPattern.value ? busiestRows(current, rows) : rows;
+  if (current.by === "pattern") {
+    const rank = ({ id, label }: Row) => (id === REST ? LATER.length : LATER.indexOf(label));
+    const isApart = (row: number) => Number(!startText(current.rows[row]).startsWith(prefix.value));
+    return rows.toSorted((a, b) => isApart(a) - isApart(b) || rank(current.rows[a]) - rank(current.rows[b]) || a - b);
+  }
+  const parents = parentsOf(current).map(({ row }) => row);
+  return parents.length > 0 ? rows.filter((row) => !parents.includes(row)) : rows;
 });
 /** No row begins with the key of the search. The rows shown are those whose range contains it. */
 export const foundByRange = computed(() => found.value.containsKey && found.value.rows.length > 0);
@@ -180,8 +207,8 @@ export const unit = computed(() => {
   if (!matrix.value) return "";
   const width = windowMs(matrix.value);
   const window = isUnaligned(matrix.value) ? "window of each node" : "window";
-  const unit = `${noun(matrix.value.series, matrix.value.byKey)} per ${width === null ? window : span(width)}`;
-  return matrix.value.byKey ? `${unit}, at least` : unit;
+  const unit = `${unitOf(matrix.value)} per ${width === null ? window : span(width)}`;
+  return matrix.value.by === "key" ? `${unit}, at least` : unit;
 });
 
 export const conflicts = computed<Block[]>(() =>

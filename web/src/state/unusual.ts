@@ -5,13 +5,15 @@ import { changeShades } from "../data/changes";
 import type { Finding } from "../data/findings";
 import { idAt, latestColumn, windowMs } from "../data/matrix";
 import { drawn } from "../data/parents";
-import type { Unusual } from "../data/usual";
-import { limitOf, recentOf, shadesOf, usualOf } from "../data/usual";
-import { affectedBy, findingBlock } from "../picture/finding";
+import type { Unusual } from "../data/shades";
+import { limitOf, shadesOf } from "../data/shades";
+import { meanOf, recentOf } from "../data/stats";
+import { affectedBy, findingBlock, hasRows } from "../picture/finding";
 import type { Block } from "../picture/marks";
+import { nameOf } from "../text/findings";
 import { startText } from "../text/keys";
+import type { Group } from "../text/names";
 import { span } from "../text/numbers";
-import type { Group } from "../text/prefixes";
 import { known, latest, main } from "./findings";
 import { leaders } from "./leaders";
 import * as store from "./store";
@@ -25,42 +27,41 @@ interface Place extends Unusual {
   finding: Finding;
 }
 
-/** The findings about the series of the picture that change its cells. The one at the top of the page comes first. */
+/** The warnings about cells of the picture. The one at the top of the page comes first. */
 const found = computed<Place[]>(() => {
   const current = store.matrix.value;
   if (!current) return [];
-  const { rows, series } = current;
+  const { by, rows, series } = current;
   const seconds = (windowMs(current) ?? 0) / 1000;
+  const baselines = latest.value?.baselines?.[by === "range" ? series : "patterns"];
   const first = main.value;
   return [...known.value]
     .sort((a, b) => Number(b === first) - Number(a === first))
     .flatMap((finding) => {
-      const { bucket_ids, kind, severity, usual_rate = 0 } = finding;
+      const { kind, severity, unit = "/s", usual_rate = 0 } = finding;
       const isWide = WIDE.includes(kind);
-      if (finding.series !== series || severity === "info" || (!isWide && bucket_ids.length === 0)) return [];
+      if (finding.series !== series || severity === "info" || (!isWide && !hasRows(finding, current))) return [];
       const block = findingBlock(finding, current, store.shown.value);
       if (!block || OF_LEADERS.includes(kind)) return [];
-      const { column, columnEnd } = block;
-      const isAffected = affectedBy(finding, current);
-      const among = isWide ? null : [...rows.keys()].filter(isAffected);
-      return [{ finding, rows: among, column, columnEnd, usual: usual_rate * seconds }];
+      const among = [...rows.keys()].filter(isWide ? () => true : affectedBy(finding, current));
+      // Without a baseline, its rows share the usual rate of the finding.
+      const share = unit.endsWith("/s") ? usual_rate / among.length : 0;
+      const usual = (row: number) => (baselines?.[rows[row].id] ?? share) * seconds;
+      return [{ finding, rows: among, column: block.column, columnEnd: block.columnEnd, usual }];
     });
 });
 
-const usual = computed(() => store.matrix.value && usualOf(store.matrix.value, found.value, latest.value !== null));
+/** Without those that have less traffic than usual. */
+const hot = computed(() => found.value.filter(({ finding }) => finding.kind !== "drop"));
 
 /** The cells of the rows shown: how unusual they are, or how much traffic they have. */
 export const cells = computed(() => {
   const current = store.matrix.value;
-  if (!current || !usual.value) return new Uint16Array(0);
+  if (!current) return new Uint16Array(0);
   const isUnusual = store.scaleName.value === "unusual";
-  const all = current.before
-    ? changeShades(current)
-    : isUnusual
-      ? shadesOf(current, usual.value, found.value)
-      : current.codes;
+  const all = current.before ? changeShades(current) : isUnusual ? shadesOf(current, hot.value) : current.codes;
   const shown = store.shown.value;
-  if (shown.length === current.rows.length) return all;
+  if (shown.length === current.rows.length && current.by !== "pattern") return all;
   const width = current.columns.length;
   const from = drawn(current, all);
   const out = new Uint16Array(shown.length * width);
@@ -76,30 +77,39 @@ export const failing = computed<Block | null>(() => {
   return finding.series === current.series ? findingBlock(finding, current, store.shown.value) : null;
 });
 
-/** Whether the row has much more than usual, also if the daemon does not say it yet. */
-export function isHigh(row: number, count: number): boolean {
-  const isFound = found.value.some(
-    ({ finding, rows }) => finding.until_unix_ms === null && (rows?.includes(row) ?? true),
-  );
-  return !!usual.value && count >= limitOf(usual.value, row, isFound);
-}
+/** Whether a row with this count is a part of a warning that lasts. */
+export const isHigh = (row: number, count: number) =>
+  hot.value.some((one) => one.finding.until_unix_ms === null && one.rows.includes(row) && count >= limitOf(one, row));
 
 /** If more than this part of all rows is affected, it is visible without additional room. */
 const FEW_ROWS = 0.2;
 const MOST_NAMES = 5;
 
-/** With its count per window, now or at the end of the incident. */
+/** With its count per window, now or during the incident. */
 export interface Named extends Group {
   finding: Finding;
   count: number;
   isNow: boolean;
 }
 
+/** In a comparison, what has changed, the largest change first. */
+export const changes = computed(() => {
+  const { changes = [], pattern_changes = [] } = store.matrix.value?.comparison ?? {};
+  // A hot key is in both lists.
+  const more = pattern_changes.filter(({ bucket_id }) => !changes.some((one) => one.bucket_id === bucket_id));
+  const all = [...changes];
+  for (const one of more) {
+    const at = all.findIndex(({ share = 0 }) => share <= (one.share ?? 0));
+    all.splice(at < 0 ? all.length : at, 0, one);
+  }
+  return all;
+});
+
 /** In a comparison, the rows that have changed most. `change` is per second. */
 export const changed = computed<(Group & { change: number })[]>(() => {
-  const { comparison, rows = [] } = store.matrix.value ?? {};
-  const found = (comparison?.changes ?? []).flatMap(({ bucket_id, name, of, rate, rate_before }) => {
-    const row = of === "range" ? store.shown.value.findIndex((row) => rows[row].id === bucket_id) : -1;
+  const { rows = [] } = store.matrix.value ?? {};
+  const found = changes.value.flatMap(({ bucket_id, name, rate, rate_before }) => {
+    const row = store.shown.value.findIndex((row) => rows[row].id === bucket_id);
     return row < 0 ? [] : { name, row, rowEnd: row + 1, change: rate - rate_before };
   });
   return found.slice(0, MOST_NAMES);
@@ -110,37 +120,33 @@ export const named = computed<Named[]>(() => {
   const current = store.matrix.value;
   if (!current || current.comparison) return [];
   const shown = store.shown.value;
-  const { rows: recent } = recentOf(current);
+  const recent = recentOf(current);
+  const isRanges = current.by === "range";
   const out: Named[] = [];
-  for (const { columnEnd, finding, rows } of found.value) {
-    if (!rows || rows.length > Math.max(shown.length * FEW_ROWS, 1) || out.length >= MOST_NAMES) continue;
+  for (const { column, columnEnd, finding, rows } of hot.value) {
+    const isMany = rows.length > Math.max(shown.length * FEW_ROWS, 1);
+    if (WIDE.includes(finding.kind) || (isMany && current.by !== "pattern")) continue;
     const isNow = columnEnd > latestColumn(current);
+    const time =
+      isNow && column < recent.to
+        ? { from: Math.max(recent.from, column), to: recent.to }
+        : { from: column, to: columnEnd };
     const places = rows.map((row) => shown.indexOf(row)).filter((row) => row >= 0);
     for (const row of places.sort((a, b) => a - b)) {
       const last = out.at(-1);
-      const cell = shown[row] * current.columns.length + Math.max(columnEnd - 2, 0);
-      const count = isNow ? recent[shown[row]] : current.values[cell];
-      if (out.some((one) => one.row <= row && row < one.rowEnd) || (current.byKey && out.length >= MOST_NAMES))
-        continue;
-      if (last?.rowEnd === row && !current.byKey) {
+      const count = meanOf(current, shown[row], time);
+      if (out.some((one) => one.row <= row && row < one.rowEnd)) continue;
+      if (isRanges && last?.rowEnd === row && last.finding === finding) {
         last.rowEnd++;
         last.count += count;
-      } else
-        out.push({
-          finding,
-          name: current.byKey ? startText(current.rows[shown[row]]) : nameOf(finding),
-          row,
-          rowEnd: row + 1,
-          count,
-          isNow,
-        });
+      } else if (out.length < MOST_NAMES) {
+        const name = (isRanges && nameOf(finding)) || startText(current.rows[shown[row]]);
+        out.push({ finding, name, row, rowEnd: row + 1, count, isNow });
+      }
     }
   }
   return out;
 });
-
-/** What is hot, in few words. */
-export const nameOf = ({ name = "" }: Finding) => name.replace(/^keys that begin with (.+)/, "$1…");
 
 /**
  * The unusual part of the sum of each column, as far as its rows are in view. Below 0 if traffic is missing. In a comparison,
@@ -149,7 +155,7 @@ export const nameOf = ({ name = "" }: Finding) => name.replace(/^keys that begin
 export const excess = computed(() => {
   const current = store.matrix.value;
   const out = new Float64Array(current?.columns.length ?? 0);
-  if (!current || !usual.value || !store.stats.value) return out;
+  if (!current || !store.stats.value) return out;
   const inView = new Set(store.stats.value.all.map(({ row }) => row));
   const { before, values } = current;
   if (before) {
@@ -158,13 +164,18 @@ export const excess = computed(() => {
         out[column] += values[cell] - before[cell] || 0;
     return out;
   }
-  for (const { column: from, columnEnd, finding, rows } of found.value) {
-    const sign = finding.kind === "drop" ? -1 : 1;
-    for (let column = from; column < columnEnd; column++) {
+  // Several findings can be about the same row, and about different ones at the same time.
+  const places = found.value.map((place) => ({ ...place, rows: place.rows.filter((row) => inView.has(row)) }));
+  const counted = new Int32Array(current.rows.length).fill(-1);
+  for (let column = 0; column < out.length; column++) {
+    for (const { column: from, columnEnd, finding, rows, usual } of places) {
+      if (column < from || column >= columnEnd) continue;
       let sum = 0;
-      for (const row of rows ?? inView)
-        if (inView.has(row)) sum += values[row * out.length + column] - usual.value.rows[row];
-      if (sum * sign > out[column] * sign) out[column] = sum;
+      for (const row of rows) {
+        if (counted[row] < column) sum += values[row * out.length + column] - usual(row);
+        counted[row] = column;
+      }
+      out[column] += finding.kind === "drop" ? Math.min(sum, 0) : Math.max(sum, 0);
     }
   }
   return out;
@@ -174,17 +185,17 @@ export const excess = computed(() => {
 export const scanned = computed<{ part: number; left: string } | null>(() => {
   const current = store.matrix.value;
   const scan = found.value.find(({ finding }) => finding === main.value && finding.kind === "scan");
-  if (!current || !scan?.rows || !usual.value || scan.finding.until_unix_ms !== null) return null;
-  const { column, rows } = scan;
-  const usually = usual.value.rows;
+  if (!current || !scan || current.by !== "range" || scan.finding.until_unix_ms !== null) return null;
+  const { column, rows, usual } = scan;
+  const newest = recentOf(current).to - 1;
   const hottest = (at: number) => {
-    const more = rows.map((row) => current.values[row * current.columns.length + at] - usually[row]);
+    const more = rows.map((row) => current.values[row * current.columns.length + at] - usual(row));
     return more.indexOf(Math.max(...more));
   };
-  const [first, now] = [column, recentOf(current).column].map((at) => hottest(at) / Math.max(rows.length - 1, 1));
+  const [first, now] = [column, newest].map((at) => hottest(at) / Math.max(rows.length - 1, 1));
   // It can also begin with the last key.
   const part = first < 0.5 ? now : 1 - now;
-  const passed = current.columns[recentOf(current).column] - scan.finding.since_unix_ms;
+  const passed = current.columns[newest] - scan.finding.since_unix_ms;
   return part > 0.1 && part < 0.99 ? { part, left: span(roundToMinute((passed * (1 - part)) / part)) } : null;
 });
 const roundToMinute = (ms: number) => Math.max(Math.round(ms / 60_000), 1) * 60_000;
@@ -207,15 +218,15 @@ export interface Load {
  */
 export const loads = computed<Load[]>(() => {
   const current = store.matrix.value;
-  if (!current?.groups || !usual.value) return [];
-  const { column, rows, total } = recentOf(current);
-  const hot = found.value.find(({ finding }) => finding === main.value && finding.until_unix_ms === null);
+  if (!current?.groups) return [];
+  const { rows, to, total } = recentOf(current);
+  const own = hot.value.find(({ finding }) => finding === main.value && finding.until_unix_ms === null);
   const known = new Map<string, Load>();
   let unknown = 0;
   for (const { id } of leaders.value.values()) if (id) known.set(id, { name: id, share: 0, hot: 0 });
   rows.forEach((count, row) => {
     if (count === 0) return;
-    const group = idAt(current.groups, row * current.columns.length + column);
+    const group = idAt(current.groups, row * current.columns.length + to - 1);
     if (!group) {
       unknown += count;
       return;
@@ -224,7 +235,7 @@ export const loads = computed<Load[]>(() => {
     const load = known.get(name) ?? { name, share: 0, hot: 0 };
     known.set(name, load);
     load.share += count / total;
-    if (hot?.rows?.includes(row)) load.hot += Math.max(count - (usual.value?.rows[row] ?? 0), 0) / total;
+    if (own?.rows.includes(row)) load.hot += Math.max(count - own.usual(row), 0) / total;
   });
   if (unknown > total / 100) return [];
   // Nodes that lead nothing, if there is room for all.

@@ -3,7 +3,7 @@
  * appear in logs. It has times and buckets, not positions, so a link shows the same after columns have changed.
  */
 
-import type { Matrix, Series } from "../data/matrix";
+import type { By, Matrix, Series } from "../data/matrix";
 import { SERIES, spacingMs } from "../data/matrix";
 import type { RampName } from "../picture/ramps";
 import { RAMPS } from "../picture/ramps";
@@ -40,7 +40,7 @@ export interface CellRef {
 }
 
 /** What the rows of the picture are. Empty: nobody has chosen it, so the page decides. */
-export type RowsBy = "" | "range" | "key";
+export type RowsBy = "" | By;
 
 export interface PageState {
   view: "map" | "config";
@@ -123,7 +123,7 @@ export function read(text: string): PageState {
   const finding = FINDING.test(from.get("finding") ?? "") ? (from.get("finding") as string) : "";
   return {
     view: one("view", ["map", "config"] as const, DEFAULTS.view),
-    by: one("by", ["range", "key"] as const, "") as RowsBy,
+    by: one("by", ["range", "key", "pattern"] as const, "") as RowsBy,
     series: one("series", SERIES, partsOf(finding).series),
     range: readRange(from.get("range")),
     node: from.get("node") ?? "",

@@ -61,15 +61,17 @@ export function cellFacts(
   const uncounted = gap || isUncounted(matrix, row, column);
   const isShort = !gap && columnNodes[column] < fullColumns(matrix)[column];
   const expected = gap ? 0 : expectedColumns(matrix)[column];
-  const bound = matrix.byKey ? "at least " : "";
-  const isUnknown = matrix.byKey && !value && !idleColumns(matrix).some(([from, to]) => from <= column && column < to);
+  const bound = { range: "", key: "at least ", pattern: matrix.isMeasured ? "about " : "" }[matrix.by];
+  const isUnknown =
+    matrix.by !== "range" && !value && !idleColumns(matrix).some(([from, to]) => from <= column && column < to);
   const [group, term] = [idAt(matrix.groups, cell), idAt(matrix.terms, cell)];
   return {
     start: startText(described),
     end: endText(described),
-    bucket: matrix.byKey
-      ? ""
-      : nameText(described.id) + (described.aggregate ? `, ${described.routeCount} ranges` : ""),
+    bucket:
+      matrix.by !== "range"
+        ? ""
+        : nameText(described.id) + (described.aggregate ? `, ${described.routeCount} ranges` : ""),
     label: nameText(described.label),
     window: windowText(matrix, column, column, utc),
     value: gap
@@ -77,17 +79,17 @@ export function cellFacts(
       : uncounted
         ? "not counted"
         : isUnknown
-          ? NOT_HOT
+          ? unknownText(matrix)
           : isShort && !value
             ? "nothing reported"
-            : (value ? bound : "") + counted(series, value, matrix.byKey),
+            : (value ? bound : "") + counted(matrix, value),
     rate:
       uncounted || isUnknown ? "" : value >= SATURATED ? "counter saturated" : rate(series, value, windowMs(matrix)),
     before: [
       `${span(comparison?.shift_ms ?? 0)} earlier`,
       before
         ? before[cell] >= 0
-          ? `${counted(series, before[cell])}, ${rate(series, before[cell], windowMs(matrix))}`
+          ? `${counted(matrix, before[cell])}, ${rate(series, before[cell], windowMs(matrix))}`
           : "not recorded"
         : "",
     ],
@@ -108,8 +110,8 @@ export function cellFacts(
   };
 }
 
-/** Only the hottest keys of each window are recorded. So the others are unknown, not 0. */
-export const NOT_HOT = "not recorded";
+/** Only the hottest keys of each window are recorded, and nodes sample few writes. So an empty cell is unknown, not 0. */
+export const unknownText = ({ by }: Matrix) => (by === "key" ? "not recorded" : "no sample");
 const SPLIT_LATER = "This range was split later. Its cells cover the rows of the ranges that it became.";
 export const BOOKKEEPING = "Also counts bookkeeping: each SET writes three or four stored keys here.";
 /** Without this, a range that is read in other ways seems to be idle. */

@@ -1,6 +1,7 @@
 /** Keys as text, and the search. Keys come as byte strings: one UTF-16 unit per byte. */
 
 import type { Row } from "../data/matrix";
+import { matches, REST } from "../data/patterns";
 
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /**
@@ -71,13 +72,6 @@ export function shorten(text: string, length: number): string {
   return `${characters.slice(0, head).join("")}…${characters.slice(characters.length - (length - 1 - head)).join("")}`;
 }
 
-/** `startText` in few characters. Names of ranges are cut at their end: their first words tell them apart. */
-export function shortStart(row: Row, length: number): string {
-  const text = startText(row);
-  const isKey = !row.name || row.id.startsWith("key:");
-  return isKey || text.length <= length ? shorten(text, length) : `${text.slice(0, length - 1)}…`;
-}
-
 export interface Found {
   /** Indices of the rows. */
   rows: Uint32Array;
@@ -87,17 +81,24 @@ export interface Found {
 
 /**
  * Finds rows by their first key, name, bucket or label. `key:`, `bucket:` and `label:` search only there. For a key, type
- * its beginning (`0x…` for bytes) or its name. If there is no such row, finds the rows that may count it.
+ * its beginning (`0x…` for bytes) or its name. If there is no such row, finds the rows that may count it. `pattern:` finds the keys
+ * that match a pattern.
  */
 export function findRows(rows: Row[], query: string): Found {
   const all = Uint32Array.from(rows, (_, index) => index);
-  const [, field, word] = /^(?:(key|bucket|label):)?(.*)$/s.exec(query.trim()) ?? [];
+  const [, field, word] = /^(?:(key|bucket|label|pattern):)?(.*)$/s.exec(query.trim()) ?? [];
   if (!word) return { rows: all, containsKey: false };
   const first = bytesOf(word);
+  if (field === "pattern") {
+    // The name of a key in a wrapper is its text.
+    const isIn = ({ name, start }: Row) => matches(first, start) || matches(word, name);
+    return { rows: all.filter((index) => isIn(rows[index])), containsKey: false };
+  }
   const lower = word.toLowerCase();
   const found = all.filter((index) => {
     const { id, label, name, start } = rows[index];
-    if (field !== "key" && field !== "label" && id.toLowerCase().includes(lower)) return true;
+    if (field !== "key" && field !== "label" && !id.startsWith("pattern:") && id.toLowerCase().includes(lower))
+      return true;
     if (field !== "key" && field !== "bucket" && label.toLowerCase().includes(lower)) return true;
     return (!field || field === "key") && (start.startsWith(first) || name.toLowerCase().includes(lower));
   });
@@ -105,6 +106,8 @@ export function findRows(rows: Row[], query: string): Found {
   const protocol = PROTOCOLS.find(([, form]) => form.test(word))?.[0];
   const mayCount = ({ id, start, end, label }: Row) => {
     if (id.startsWith("key:")) return false;
+    if (id.startsWith("pattern:")) return matches(start, first);
+    if (id === REST) return true;
     if (hasCollections(start, end)) return !protocol || !label || label === protocol;
     return !protocol && start <= first && (end === "" || first < end);
   };

@@ -1,6 +1,6 @@
 /** Counts, bytes and durations as text. */
 
-import type { Series } from "../data/matrix";
+import type { Matrix, Series } from "../data/matrix";
 import { SATURATED } from "../data/matrix";
 
 const grouped = new Intl.NumberFormat("en");
@@ -35,21 +35,26 @@ export function amount(series: Series, value: number): string {
   return isBytes(series) ? bytes(value) : brief(value);
 }
 
+/** Three digits, or all before the point. */
+export const figure = (value: number) =>
+  value >= 100 && value < 1e9 ? grouped.format(Math.round(value)) : brief(value);
+
+/** Below 10, a third digit of an estimate would only be noise. */
+export const rough = (value: number) => (value < 10 ? Number(value.toFixed(value < 0.1 ? 2 : 1)) : Math.round(value));
+
 /** The rate per second of a count in `ms` milliseconds. Empty if the duration is not known. */
 export function rate(series: Series, value: number, ms: number | null): string {
   if (ms === null) return "";
   const perSecond = value / (ms / 1000);
   const bound = value >= SATURATED ? "≥ " : "";
-  return isBytes(series)
-    ? `${bound}${bytes(perSecond)}/s`
-    : `${bound}${perSecond >= 100 && perSecond < 1e9 ? grouped.format(Math.round(perSecond)) : brief(perSecond)}/s`;
+  return isBytes(series) ? `${bound}${bytes(perSecond)}/s` : `${bound}${figure(perSecond)}/s`;
 }
 
-const NOUNS: Record<Series, [one: string, many: string]> = {
-  reads: ["read", "reads"],
-  writes: ["write", "writes"],
-  read_bytes: ["byte read", "bytes read"],
-  write_bytes: ["byte written", "bytes written"],
+const NOUNS: Record<Series, string> = {
+  reads: "reads",
+  writes: "writes",
+  read_bytes: "bytes read",
+  write_bytes: "bytes written",
 };
 /** What nodes count. These are not the requests of clients. */
 export const COUNTED: Record<Series, string> = {
@@ -59,13 +64,19 @@ export const COUNTED: Record<Series, string> = {
   read_bytes: "The lengths of the keys, not of the values",
 };
 
-/** The counts of keys are requests of clients. */
-const nouns = (series: Series, byKey: boolean) => (byKey ? ["request", "requests"] : NOUNS[series]);
-export const noun = (series: Series, byKey = false) => nouns(series, byKey)[1];
+export const noun = (series: Series) => NOUNS[series];
 
-/** All digits, and what was counted: `1 write`, `2 writes`. */
-export function counted(series: Series, value: number, byKey = false): string {
-  return `${full(value)} ${nouns(series, byKey)[value === 1 ? 0 : 1]}`;
+type Counts = Pick<Matrix, "by" | "isMeasured" | "series">;
+
+/** What the values count. Ranges count stored keys, which are many more than the requests of clients. */
+export function unitOf({ by, isMeasured, series }: Counts): string {
+  if (by !== "range") return isMeasured ? "requests" : "estimated requests";
+  return isBytes(series) ? noun(series) : `stored ${noun(series)}`;
+}
+
+/** All digits, and what was counted: `1 stored write`, `2 stored writes`. */
+export function counted(counts: Counts, value: number): string {
+  return `${full(value)} ${value === 1 ? unitOf(counts).replace(/s\b/, "") : unitOf(counts)}`;
 }
 
 /** Milliseconds in the two largest units: `45 s`, `2 h 5 min`. */

@@ -22,7 +22,7 @@ export function signsOf(matrix: Matrix, { all: rows, window: { from, to } }: Win
   const put = (isTrue: boolean, swatch: Sign["swatch"], text: string, more = "") => {
     if (isTrue) signs.push({ swatch, text, more });
   };
-  const { byKey, columns, comparison, fanout, rowsDropped } = matrix;
+  const { by, columns, comparison, fanout, rowsDropped } = matrix;
   const then = (time: number) => time - (comparison?.shift_ms ?? 0);
   put(
     comparison !== null,
@@ -30,11 +30,12 @@ export function signsOf(matrix: Matrix, { all: rows, window: { from, to } }: Win
     `compared with ${between(then(columns[from] - spacingMs(matrix)), then(columns[to - 1]), utc)}`,
   );
   put(
-    byKey,
+    by === "key",
     "gap",
     "not recorded",
     "Only the hottest keys of each window are recorded. Their true counts are at least as high.",
   );
+  put(by === "pattern", "", "estimated from samples", "Nodes sample few writes, so an empty cell need not be 0.");
   put(
     rowsDropped > 0,
     "warning",
@@ -70,5 +71,5 @@ export function missingNodes(matrix: Matrix, column: number): { bound: string; n
   const nodes = matrix.columnNodes[column];
   return nodes < full
     ? { bound: "≥ ", nodes: ` (${nodes} of ${full} nodes)` }
-    : { bound: matrix.byKey ? "≥ " : "", nodes: "" };
+    : { bound: matrix.by === "key" ? "≥ " : "", nodes: "" };
 }

@@ -4,7 +4,7 @@ import { useMemo } from "preact/hooks";
 import type { Finding, Findings } from "../data/findings";
 import { idOf } from "../data/findings";
 import { failedNodes, windowMs } from "../data/matrix";
-import { recentOf } from "../data/usual";
+import { recentOf } from "../data/stats";
 import { commands, measuredOn } from "../state/commands";
 import { lastSuccess } from "../state/config";
 import type { TimeEvent } from "../state/events";
@@ -21,24 +21,14 @@ import {
   main,
   openFinding,
 } from "../state/findings";
-import { hasHistory, recordedFrom } from "../state/history";
+import { hasHistory } from "../state/history";
 import { isUtc } from "../state/prefs";
 import * as store from "../state/store";
 import { busiest, loads, scanned } from "../state/unusual";
-import {
-  answerOf,
-  briefly,
-  effectOf,
-  isCut,
-  quietText,
-  ratesOf,
-  timeText,
-  whenText,
-  withClock,
-} from "../text/findings";
+import { ratesOf, timeText, whenText, withClock, withUnit } from "../text/findings";
 import { shorten } from "../text/keys";
 import { gapTexts, missingNames } from "../text/nodes";
-import { noun, percent, rate, span } from "../text/numbers";
+import { isBytes, noun, percent, span, unitOf } from "../text/numbers";
 import { timeAmong } from "../text/times";
 import { adviceFor } from "./advice";
 import { MissingNodes } from "./banners";
@@ -49,7 +39,9 @@ import { SignIn } from "./signin";
 export function Answer() {
   const answer = latest.value;
   const found = main.value;
-  const absent = absentNodes();
+  // If the daemon's own finding says it, once is enough.
+  const isSaid = found?.kind === "node_down" && found.until_unix_ms === null;
+  const absent = isSaid ? null : absentNodes();
   const first = useMemo(() => found?.summary, [found && idOf(found)]);
   const isUnknown = findingsFailure.value?.status === 404;
   if ((isUnknown && !absent) || (!answer && !store.matrix.value && store.failure.value)) return null;
@@ -109,7 +101,9 @@ export function Answer() {
           </div>
         )}
       </div>
-      {(shown?.advice.length || absent?.isDown) && <Help finding={shown} absent={absent?.isDown ? absent : null} />}
+      {(shown?.first_step || shown?.advice.length || absent?.isDown) && (
+        <Help finding={shown} absent={absent?.isDown ? absent : null} />
+      )}
       {!shown && !absent?.isDown && !isUnknown && answer && store.matrix.value && <IfSlow />}
     </section>
   );
@@ -198,18 +192,19 @@ function Stopped({ absent: { isRefused, since, text } }: { absent: Absent }) {
       <p class="answer-effect">
         {isEmpty()
           ? "The picture is from the history, and ends when the last one answered."
-          : `Its traffic is missing in the picture.${latest.value?.restarts === null ? " Nothing else is unusual." : ""}`}
+          : "Its traffic is missing in the picture."}
       </p>
     </>
   );
 }
 
 /** What has ended needs no attention now. */
-const toneOf = (finding: Finding) => (finding.until_unix_ms === null || isCut(finding) ? finding.severity : "ended");
+const toneOf = (finding: Finding) =>
+  finding.until_unix_ms === null || finding.may_still_last ? finding.severity : "ended";
 
 const SEVERITIES = { warning: "Warning", info: "Good to know", ended: "Ended" };
 
-const LONGEST = 44;
+const LONGEST = 52;
 
 /** What somebody did, or what happened to a node, is mentioned if it was up to twice this time before an incident. */
 const CAUSE_MS = 600_000;
@@ -218,9 +213,7 @@ const CAUSE_MS = 600_000;
 const ALL = 0.995;
 
 function What({ finding, generatedAt }: { finding: Finding; generatedAt: number }) {
-  const { kind, leader, top_keys, top_names = top_keys } = finding;
-  const said = answerOf(finding);
-  const effect = said && effectOf(finding);
+  const { effect, headline: said, kind, leader, subject, top_keys, top_names = top_keys } = finding;
   const tone = toneOf(finding);
   const [now, usual] = ratesOf(finding);
   const load = leader && tone !== "ended" && finding.series === store.matrix.value?.series;
@@ -235,7 +228,7 @@ function What({ finding, generatedAt }: { finding: Finding; generatedAt: number 
   return (
     <>
       <p class="answer-kind">
-        <strong>{tone === "warning" ? (said?.kind ?? SEVERITIES[tone]) : SEVERITIES[tone]}</strong>{" "}
+        <strong>{tone === "warning" ? (said?.title ?? SEVERITIES[tone]) : SEVERITIES[tone]}</strong>{" "}
         {whenText(finding, generatedAt, isUtc()).replace("Ended ", "")}
       </p>
       <h2 class={said ? "" : "answer-long"}>
@@ -245,7 +238,10 @@ function What({ finding, generatedAt }: { finding: Finding; generatedAt: number 
               {tone === "ended" && "Over: "}
               {said.before}
               <span class={`answer-subject ${said.subject.includes(" ") ? "" : "key"}`} title={said.subject}>
-                {shorten(said.subject, LONGEST)}
+                {/* On a phone, a key is broken after its punctuation. */}
+                {shorten(said.subject, LONGEST)
+                  .split(/(?<=[:/|.])/)
+                  .map((part) => [part, <wbr key={part} />])}
               </span>
               {said.after}
             </>
@@ -259,14 +255,14 @@ function What({ finding, generatedAt }: { finding: Finding; generatedAt: number 
         {now && (
           <p>
             <strong>{now}</strong> {usual}{" "}
-            {hasHistory.value && !store.saved.value && (
+            {hasHistory.value && !store.saved.value && subject?.kind !== "node" && (
               <button type="button" class="link" onClick={() => compareFinding(finding)}>
                 Compare with before
               </button>
             )}
           </p>
         )}
-        {leader && !["leader_skew", "leaders_apart", "slow"].includes(kind) && (
+        {leader && subject?.kind !== "node" && !["leader_skew", "leaders_apart", "slow"].includes(kind) && (
           <p>
             Leader <strong>{leader}</strong>
             {carried !== undefined && `has ${percent(carried)} of all ${what}`}
@@ -292,7 +288,10 @@ function What({ finding, generatedAt }: { finding: Finding; generatedAt: number 
             keys such as <span class="key">{shorten(top_names[0], LONGEST)}</span>
           </p>
         )}
-        {kind === "hot_key" && top_keys.length === 0 && <p>To see which key, sign in with full access</p>}
+        {kind === "hot_key" && subject?.kind !== "key" && top_keys.length === 0 && (
+          <p>To see which key, sign in with full access</p>
+        )}
+        {kind === "node_down" && tone !== "ended" && <AboutNodes />}
       </div>
     </>
   );
@@ -308,10 +307,10 @@ function show(finding: Finding): void {
 function Help({ finding, absent }: { finding: Finding | undefined; absent: Absent | null }) {
   const advice = finding?.advice ?? [];
   const left = finding?.kind === "scan" && scanned.value && scanned.value.part > 0.5 && scanned.value.left;
-  const [what, more] = left ? [`Wait: it is over in about ${left}.`, ""] : briefly(advice[0]?.text ?? "");
+  const what = left ? `Wait: it is over in about ${left}.` : finding?.first_step || advice[0]?.text;
   const lines = advice.filter(({ command }) => command).length;
-  const isAll = advice.length === 1 && lines === 0 && advice[0].text === `${what} ${more}`.trim();
-  const text = HOW.test(advice[0]?.text) ? "Find the client…" : lines > 1 ? `${lines} commands…` : "Command…";
+  const isAll = lines === 0 && advice.every(({ text }) => text === what);
+  const text = lines > 1 ? `${lines} commands…` : "Command…";
   const isOver = finding && toneOf(finding) === "ended";
   return (
     <section class="answer-help" aria-label="What helps">
@@ -334,7 +333,6 @@ function Help({ finding, absent }: { finding: Finding | undefined; absent: Absen
           {what}
         </p>
       )}
-      {more && !absent && <p class="muted">{more}</p>}
       <div class="group">
         {finding && !isAll && (
           <Popover id="advice" text={lines ? text : "All steps…"} isLarge>
@@ -360,9 +358,6 @@ function Help({ finding, absent }: { finding: Finding | undefined; absent: Absen
   );
 }
 
-/** The daemon has a command that finds the client. */
-const HOW = /see the next command/;
-
 /** The whole answer, for people who don't see this page. */
 function chatText(finding: Finding): string {
   const { advice, summary } = finding;
@@ -387,28 +382,30 @@ function Quiet({ answer, restarted }: { answer: Findings | null; restarted: stri
       </>
     );
   }
-  if (!answer || !matrix) return <p class="muted">Looking for anything unusual…</p>;
-  const oldest = Math.min(recordedFrom.value ?? Number.POSITIVE_INFINITY, matrix.columns[0] ?? 0);
-  const width = windowMs(matrix);
+  if (!answer) return <p class="muted">Looking for anything unusual…</p>;
+  const { quiet } = answer;
+  const width = matrix && windowMs(matrix);
   const { name: leader, share = 0 } = busiest.value ?? {};
-  const what = noun(matrix.series, matrix.byKey);
   const returns = answer.returning?.find(({ until_unix_ms }) => until_unix_ms === null);
-  // What some nodes tell is no all-clear for the others.
-  const hasTimes = !!commands.value?.commands.length && !measuredOn.value;
+  const text = quiet?.known && returns ? returns.summary : quiet?.text;
+  const title = !quiet ? "No warning" : quiet.known ? "Nothing unusual" : "Can’t tell whether all is well";
   return (
     <>
-      <h2>{restarted || (hasTimes ? "Nothing unusual" : "Traffic is as usual")}</h2>
+      <h2>{restarted || title}</h2>
       <p class="answer-effect">
-        {restarted
-          ? "Logs say why. Nothing else is unusual."
-          : returns
-            ? withClock(returns.summary, returns, isUtc())
-            : quietText(answer, oldest, hasTimes, isUtc())}
+        {restarted && "Logs say why. "}
+        {withClock(text ?? "", { since_unix_ms: Date.parse(answer.generated_at) }, isUtc())}
       </p>
       <div class="answer-facts">
-        {width && (
+        {matrix && width && (
           <p>
-            <strong>{rate(matrix.series, recentOf(matrix).total, width)}</strong> {what} now
+            <strong>
+              {withUnit(
+                recentOf(matrix).total / (width / 1000),
+                isBytes(matrix.series) ? "bytes/s" : `${unitOf(matrix)}/s`,
+              )}
+            </strong>{" "}
+            now
           </p>
         )}
         {share > 0 && share < ALL && (

@@ -2,6 +2,7 @@
 
 import { isGap } from "../data/gaps";
 import type { Matrix } from "../data/matrix";
+import { showKeysOf } from "../state/history";
 import { leaders } from "../state/leaders";
 import { isUtc } from "../state/prefs";
 import * as store from "../state/store";
@@ -117,7 +118,14 @@ function pinnedOrHint(matrix: Matrix) {
         </>
       )}
       {!place && <p class="muted">The bucket {shorten(nameText(cell.bucket), 40)} has no traffic in this range.</p>}
-      {place && place.column >= 0 && !matrix.byKey && !matrix.before && !isGap(matrix, place.column) && <Cause />}
+      {place && place.column >= 0 && matrix.by === "range" && !matrix.before && !isGap(matrix, place.column) && (
+        <Cause />
+      )}
+      {place && matrix.by === "pattern" && !cell.bucket.startsWith("key:") && (
+        <button type="button" class="link" onClick={() => showKeysOf(matrix.rows[place.row])}>
+          Show its keys
+        </button>
+      )}
       {place && <History matrix={matrix} row={place.row} column={place.column} />}
     </Card>
   );

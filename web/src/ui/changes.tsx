@@ -5,16 +5,18 @@ import type { Change, Matrix } from "../data/matrix";
 import { compareWith } from "../state/history";
 import { isUtc } from "../state/prefs";
 import * as store from "../state/store";
+import { changes } from "../state/unusual";
 import type { CellRef } from "../state/url";
+import { withUnit } from "../text/findings";
 import { findRows, nameText } from "../text/keys";
 import { countOf, gapTexts } from "../text/nodes";
-import { noun, rate } from "../text/numbers";
+import { isBytes, rate, unitOf } from "../text/numbers";
 import { Card, IconButton } from "./parts";
 
 const MOST = 12;
 
 export function Changes({ matrix }: { matrix: Matrix }) {
-  const { changes = [], rate: now, rate_before: before, coverage_before: then } = matrix.comparison ?? {};
+  const { rate: now, rate_before: before, coverage_before: then } = matrix.comparison ?? {};
   const speed = (value: number) => rate(matrix.series, value, 1000);
   const isKnown = typeof now === "number" && typeof before === "number";
   const gaps = [...gapTexts(matrix.coverage, isUtc()), ...gapTexts(then, isUtc()).map((text) => `Before, ${text}`)];
@@ -25,7 +27,7 @@ export function Changes({ matrix }: { matrix: Matrix }) {
     >
       <p>
         {isKnown
-          ? `All ${noun(matrix.series)}: ${speed(now)}, before ${speed(before)}`
+          ? `All ${unitOf(matrix)}: ${speed(now)}, before ${speed(before)}`
           : "Nothing is recorded at both times, so nobody knows."}
       </p>
       {isKnown && matrix.coverage && then && (
@@ -34,19 +36,23 @@ export function Changes({ matrix }: { matrix: Matrix }) {
         </p>
       )}
       {gaps.length > 0 && <p class="cause-older">{gaps.join(". ")}. That can look like a change.</p>}
-      {isKnown && changes.length === 0 && <p class="muted">Nothing has much more or much less traffic.</p>}
+      {isKnown && changes.value.length === 0 && <p class="muted">Nothing has much more or much less traffic.</p>}
       <ul class="changes">
-        {changes.slice(0, MOST).map((change) => (
-          <Line key={change.summary} matrix={matrix} change={change} />
+        {changes.value.slice(0, MOST).map((change) => (
+          <Line key={change.of + change.name} matrix={matrix} change={change} />
         ))}
       </ul>
     </Card>
   );
 }
 
-function Line({ matrix, change: { kind, name, of, summary }, change }: { matrix: Matrix; change: Change }) {
-  const end = summary.lastIndexOf(": ");
-  const text = nameText(summary.slice(0, end));
+function Line({ matrix, change }: { matrix: Matrix; change: Change }) {
+  const { at_most, kind, name, of, rate, rate_before } = change;
+  const text = nameText(of === "node" ? `led by ${name}` : name);
+  const counts =
+    of !== "range" && of !== "node" ? "requests" : isBytes(matrix.series) ? "bytes" : `stored ${matrix.series}`;
+  const speed = (value: number, other: number) =>
+    value ? `${at_most && value < other ? "at most " : ""}${withUnit(value, `${counts}/s`)}` : "nothing";
   const isLess = kind === "gone" || kind === "shrunk";
   return (
     <li>
@@ -58,7 +64,9 @@ function Line({ matrix, change: { kind, name, of, summary }, change }: { matrix:
         </button>
       )}
       <strong class={isLess ? "is-less" : "is-hot"}>{kind}</strong>
-      <span class="muted">{summary.slice(end + 2)}</span>
+      <span class="muted">
+        {speed(rate, rate_before)}, before {speed(rate_before, rate)}
+      </span>
     </li>
   );
 }

@@ -5,12 +5,13 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import { rowAt } from "../data/parents";
 import type { Frame } from "../picture/chart";
 import { places } from "../picture/chart";
+import { lanes } from "../state/lanes";
 import { leaders } from "../state/leaders";
 import { isUtc } from "../state/prefs";
 import * as store from "../state/store";
 import { cellFacts } from "../text/cell";
 import { Facts } from "./cell";
-import { frame, keepDrawn, keepStatsCurrent, placeOver } from "./drawing";
+import { frame, keepDrawn, keepStatsCurrent, leastHeight, placeOver } from "./drawing";
 import { Events } from "./events";
 import { watchGestures } from "./gestures";
 import { chartKey } from "./shortcuts";
@@ -24,7 +25,7 @@ const cursorFacts = computed(() => {
 });
 
 const DESCRIPTION = [
-  "Heat map of traffic, key ranges from top to bottom and time from left to right.",
+  "Heat map of traffic, key ranges or patterns from top to bottom and time from left to right.",
   "Arrow keys move the cell cursor, Enter pins a cell.",
   "The table of hottest rows below has the same numbers.",
 ].join(" ");
@@ -42,7 +43,9 @@ export function Chart() {
       placePinned(pinned.current, current);
       placeCursor(cursor.current, current);
     };
+    const { style } = host.current;
     const stops = [
+      effect(() => void style.setProperty("min-height", `${leastHeight.value}px`)),
       keepDrawn(host.current, canvas.current, place),
       keepStatsCurrent(),
       watchGestures(host.current, (drawn) => showBox(box.current, drawn)),
@@ -72,6 +75,13 @@ export function Chart() {
       <div class="over over-pinned" ref={pinned} hidden />
       <div class="over over-cursor" ref={cursor} hidden />
       <div class="over over-box" ref={box} hidden />
+      <ul class="sr-only" aria-label="Lanes">
+        {lanes.value.map(({ last, node }) => (
+          <li key={node}>
+            {node}: {last ?? "not known"}
+          </li>
+        ))}
+      </ul>
       <Events />
       <Tooltip />
     </div>

@@ -2,11 +2,11 @@
 
 import { batch, computed, signal } from "@preact/signals";
 import { useState } from "preact/hooks";
-import type { Series } from "../data/matrix";
+import type { By, Series } from "../data/matrix";
 import { stopFollowing } from "../state/findings";
-import { asksForKeys, chooseRowsBy, compareWith, hasHistory, recordedFrom, rowsBy } from "../state/history";
-import { hidesKeys } from "../state/keys";
+import { askedRows, chooseRowsBy, compareWith, hasHistory, recordedFrom } from "../state/history";
 import { isUtc } from "../state/prefs";
+import { hidesKeys } from "../state/rows";
 import * as store from "../state/store";
 import type { Range } from "../state/url";
 import { rangeBetween, rangeOf, rangeText, readRange, timesOf } from "../state/url";
@@ -31,13 +31,14 @@ const chosenSeries = {
   },
 };
 
-const ROWS_CHOICES: { value: "range" | "key"; text: string; title: string }[] = [
+const ROWS_CHOICES: { value: By; text: string; title: string }[] = [
   { value: "range", text: "Ranges", title: "All traffic, by key range" },
+  { value: "pattern", text: "Patterns", title: "All writes, by key pattern, table, bucket and queue" },
   { value: "key", text: "Keys", title: "The keys with the most writes" },
 ];
 const rows = {
   get value() {
-    return asksForKeys.value ? "key" : "range";
+    return askedRows.value;
   },
   set value(by) {
     chooseRowsBy(by);
@@ -72,19 +73,35 @@ export function Controls({ search }: { search: { current: HTMLInputElement | nul
     <section class="controls" aria-label="What is shown">
       <Segmented name="series" legend="Series" choices={SERIES_CHOICES} chosen={chosenSeries} />
       <Search input={search} />
-      {(hasHistory.value || rowsBy.value === "key") && (
+      {(hasHistory.value || askedRows.value !== "range") && (
         <Segmented name="rows" legend="Rows" choices={ROWS_CHOICES} chosen={rows} />
       )}
       <RangeSelect />
       <NodeSelect />
       <CompareSelect />
       <output class="search-note gone-node">
-        {hidesKeys.value && asksForKeys.value === false && "Your access key may not see single keys, so you see ranges"}
+        {hidesKeys.value && askedRows.value === "range" && "Your access key may not see single keys, so you see ranges"}
         {store.goneNode.value && `${store.goneNode.value} is not in the list of nodes any more, so you see all nodes`}
       </output>
+      <OpenPattern />
       {editing.value === "range" && <CustomRange />}
       {editing.value === "compare" && <OtherTime />}
     </section>
+  );
+}
+
+/** The way back from the keys of a pattern. */
+function OpenPattern() {
+  if (!store.openPattern.value || store.matrix.value?.by !== "key") return null;
+  const [shown, found] = [store.shown.value.length, store.foundCount.value];
+  return (
+    <p class="open-pattern">
+      <button type="button" class="link" onClick={() => chooseRowsBy("pattern")}>
+        ← All patterns
+      </button>{" "}
+      {shown < found && `The busiest ${shown} of `}
+      {plural(found, "recorded key")} of <span class="key">{store.openPattern.value}</span>
+    </p>
   );
 }
 

@@ -4,46 +4,72 @@ import { computed, effect, signal } from "@preact/signals";
 import { SAME } from "../data/changes";
 import { CODES } from "../data/codes";
 import { spacingMs, windowMs } from "../data/matrix";
-import { recentOf } from "../data/usual";
-import { Bands } from "../picture/bands";
+import { recentOf } from "../data/stats";
+import { Bands, HOT } from "../picture/bands";
 import type { Frame } from "../picture/chart";
 import { drawChart, places } from "../picture/chart";
-import { layout } from "../picture/layout";
+import { LINE, layout } from "../picture/layout";
 import { readPalette } from "../picture/palette";
 import { changeColours, NO_TRAFFIC, NOT_REPORTED, shadeColours } from "../picture/ramps";
 import { legendColours } from "../picture/scale";
 import type { Source, Tile } from "../picture/tile";
 import type { Latency } from "../picture/total";
 import type { Extent, View } from "../picture/view";
-import { commands, measuredOn, slowest } from "../state/commands";
+import { commands, measuredOn, newest, slowest } from "../state/commands";
 import { events } from "../state/events";
 import { latest, main } from "../state/findings";
+import { lanes } from "../state/lanes";
 import { isUtc, theme } from "../state/prefs";
 import * as store from "../state/store";
-import type { Named } from "../state/unusual";
 import { cells, changed, excess, failing, named } from "../state/unusual";
-import { amount } from "../text/numbers";
-import { groupsOf } from "../text/prefixes";
+import { startText } from "../text/keys";
+import type { Group } from "../text/names";
+import { sectionsOf } from "../text/names";
+import { amount, rough } from "../text/numbers";
 import { minuteAmong } from "../text/times";
 
 /** Size of the chart's box in CSS pixels. */
 export const size = signal({ width: 0, height: 0, ratio: 1 });
+/** These are about the time that commands take. */
+const SLOW = ["slow", "slow_tail", "costly", "node_slow"];
+
+/** That of the command that the top of the page is about, or else of the slowest common one. */
 const latency = computed<Latency | null>(() => {
-  const [command] = slowest.value;
+  const { kind = "", subject, until_unix_ms } = main.value ?? {};
+  const own = subject?.kind === "command" && commands.value?.commands.find(({ command }) => command === subject.name);
+  const command = (own && newest(own.median_ms) !== null && own) || slowest.value[0];
+  if (!command) return null;
   const times = commands.value?.column_unix_ms ?? [];
-  return command
-    ? {
-        // There is room for one short name.
-        command: command.command + (measuredOn.value.length > 8 ? " (partly)" : measuredOn.value),
-        isSlow: main.value?.kind === "slow",
-        values: times.map((time, at) => ({ time, ms: command.median_ms[at] ?? null })),
-      }
-    : null;
+  const isTail = kind === "slow_tail";
+  // There is room for one short name.
+  const where = measuredOn.value.length > 8 ? " (partly)" : measuredOn.value;
+  return {
+    name: `${command.command}${where}${isTail ? ", 99%" : " takes"}`,
+    isSlow: SLOW.includes(kind) && until_unix_ms === null,
+    values: times.map((time, at) => ({ time, ms: (isTail ? command.p99_ms : command.median_ms)[at] ?? null })),
+  };
 });
 const hasEvents = computed(() => events.value.length > 0);
-export const chartLayout = computed(() =>
-  layout(size.value.width, size.value.height, hasEvents.value, latency.value !== null),
-);
+const hasLatency = computed(() => latency.value !== null);
+const laneCount = computed(() => lanes.value.length);
+const hasKeys = computed(() => (store.matrix.value?.by ?? "range") !== "range");
+export const extras = computed(() => ({
+  hasEvents: hasEvents.value,
+  hasKeys: hasKeys.value,
+  hasLatency: hasLatency.value,
+  lanes: laneCount.value,
+}));
+export const chartLayout = computed(() => layout(size.value.width, size.value.height, extras.value));
+
+/** Each pattern must have room for its name, so the chart can be higher than the screen. In pixels. */
+export const leastHeight = computed(() => {
+  const rows = store.shown.value.length;
+  if (store.matrix.value?.by !== "pattern" && !(store.openPattern.value && hasKeys.value)) return 0;
+  const cells = rows * LINE + wide.value.length * (HOT - LINE) + LINE;
+  // In a high chart, the total is higher, too.
+  const around = (height: number) => height - layout(0, height, extras.value).plot.h;
+  return cells + around(cells + around(1000));
+});
 
 /** Counts the changes of the system's theme. */
 const systemTheme = signal(0);
@@ -59,11 +85,23 @@ const LEAST_GROUP = 8;
 const heightOfRow = computed(() => chartLayout.value.plot.h / Math.max(store.shown.value.length, 1));
 /** Rows that have more room than others. */
 const wide = computed(() => [...named.value, ...changed.value]);
-/** If each row has room for its own name, there are no groups. */
-export const groups = computed(() => {
-  const rows = store.matrix.value?.rows ?? [];
+/** If each row has room for its own name, only the rows with the shared prefix are a group. */
+export const groups = computed<Group[]>(() => {
+  const { by, rows = [] } = store.matrix.value ?? {};
+  // "some DynamoDB tables": together, the rows of a group have more.
+  const names = Array.from(store.shown.value, (row) => startText(rows[row]).replace(/^some /, ""));
   const least = LEAST_GROUP / heightOfRow.value;
-  const found = least > 1 ? groupsOf(rows, store.shown.value, least, wide.value) : [];
+  if (by === "pattern") {
+    const prefix = store.prefix.value;
+    const row = names.findIndex((name) => !name.startsWith(prefix));
+    return row > 0
+      ? [
+          { name: prefix, row: 0, rowEnd: row },
+          { name: "", row, rowEnd: names.length },
+        ]
+      : [];
+  }
+  const found = least > 1 ? sectionsOf(names, least) : [];
   return found.length > 1 ? found : [];
 });
 export const bands = computed(() => {
@@ -121,7 +159,7 @@ const ground = computed(() => {
   const { surface } = palette.value;
   const dark = NO_TRAFFIC.join(" ");
   // What is not recorded about a key is not black, because it is not zero.
-  const isKey = store.matrix.value?.byKey;
+  const isKey = store.matrix.value?.by === "key";
   const none = isKey ? palette.value.line : `rgb(${dark})`;
   if (!isUnusual.value) return { none, short: `rgb(${NOT_REPORTED.join(" ")})`, veil: `rgb(${dark} / 0.62)` };
   return { none: isKey ? none : surface, short: surface, veil: surface.replace(/^rgb\((.+)\)$/, "rgba($1, 0.55)") };
@@ -147,15 +185,11 @@ export const frame = computed<Frame | null>(() => {
   const matrix = store.matrix.value;
   if (!matrix || size.value.width === 0) return null;
   const width = windowMs(matrix);
-  const speed = (count: number) => (width ? `${amount(matrix.series, count / (width / 1000))}/s` : "");
+  const round = matrix.by === "range" ? Number : rough;
+  const speed = (count: number) => (width ? `${amount(matrix.series, round(count / (width / 1000)))}/s` : "");
   const difference = (change: number) => `${change < 0 ? "−" : "+"}${amount(matrix.series, Math.abs(change))}/s`;
   const recent = recentOf(matrix);
   const stats = store.stats.value;
-  // The same figure as at the top of the page: nodes count one request several times.
-  const speedOf = ({ count, finding: { kind, rate, series } }: Named) =>
-    (kind === "hot_key" || (kind === "hot_range" && !matrix.byKey)) && rate
-      ? `${amount(series, rate)}/s`
-      : speed(count);
   return {
     matrix,
     shown: store.shown.value,
@@ -173,8 +207,11 @@ export const frame = computed<Frame | null>(() => {
     layout: chartLayout.value,
     ratio: size.value.ratio,
     groups: groups.value,
+    prefix: store.prefix.value,
+    lanes: lanes.value,
+    speed,
     unusual: [
-      ...named.value.map((one) => ({ ...one, rate: (one.isNow ? "" : "was ") + speedOf(one) })),
+      ...named.value.map((one) => ({ ...one, rate: (one.isNow ? "" : "was ") + speed(one.count) })),
       ...changed.value.map((one) => ({ ...one, rate: difference(one.change), isLess: one.change < 0 })),
     ],
     failing: failing.value,

@@ -1,11 +1,13 @@
 /** Handles the wheel, the mouse, pens and fingers on the chart. */
 
 import { CODES, codeOf } from "../data/codes";
+import type { Row } from "../data/matrix";
 import type { Cell } from "../picture/pool";
 import { cellAt, largestInPixel, stepsFor } from "../picture/pool";
 import type { Extent, View } from "../picture/view";
 import { box, isWhole, pan, zoom } from "../picture/view";
 import { inspect } from "../state/cause";
+import { showKeysOf } from "../state/history";
 import * as store from "../state/store";
 import { cells } from "../state/unusual";
 import { bands, chartLayout, groups, moveView, size } from "./drawing";
@@ -53,6 +55,8 @@ class Gestures {
   private press: Press | null = null;
   /** What was pinned before the last click, or before the last two if they can be a double click. */
   private before = { pinned: store.pinned.peek(), at: Number.NEGATIVE_INFINITY };
+  /** The pattern whose name is pressed. It opens at the end of the press, because a finger may only want to scroll. */
+  private name: Row | undefined;
   private tooltipTimer = 0;
   /** After a click into the chart, the wheel zooms without Ctrl, until the pointer leaves the chart. */
   private isChosen = false;
@@ -67,6 +71,7 @@ class Gestures {
     if (event.button !== 0) return;
     if (!inPlot(at)) {
       store.cursor.value = null;
+      this.name = patternAt(at);
       openGroup(at);
       return;
     }
@@ -82,7 +87,7 @@ class Gestures {
     const at = this.point(event);
     const before = this.fingers.get(event.pointerId);
     clearTimeout(this.tooltipTimer);
-    this.host.classList.toggle("chart-opens", groupAt(at) !== undefined);
+    this.host.classList.toggle("chart-opens", !!(groupAt(at) ?? patternAt(at)));
     if (before && this.press) {
       if (this.fingers.size === 2) this.pinch(this.press, event.pointerId, before, at);
       else this.drag(this.press, before, at);
@@ -91,6 +96,9 @@ class Gestures {
   }
 
   up(event: PointerEvent): void {
+    const { name } = this;
+    this.name = undefined;
+    if (name && event.type === "pointerup" && name === patternAt(this.point(event))) showKeysOf(name);
     this.fingers.delete(event.pointerId);
     if (this.fingers.size > 0 || !this.press) return;
     const at = this.point(event);
@@ -205,9 +213,18 @@ function rowAt(y: number): number {
 /** The group whose name is there. */
 function groupAt(at: Point) {
   const { x, y } = fraction(at);
-  return x < 0 && y >= 0 && y < 1
+  return x < 0 && y >= 0 && y < 1 && store.matrix.peek()?.by !== "pattern"
     ? groups.peek().find(({ row, rowEnd }) => row <= rowAt(y) && rowAt(y) < rowEnd)
     : undefined;
+}
+
+/** The pattern whose name is there. A hot key has no keys to show. */
+function patternAt(at: Point): Row | undefined {
+  const { x, y } = fraction(at);
+  const matrix = store.matrix.peek();
+  if (matrix?.by !== "pattern" || x >= 0 || y < 0 || y >= 1) return undefined;
+  const row = matrix.rows[store.shown.peek()[Math.floor(rowAt(y))]];
+  return row?.id.startsWith("key:") ? undefined : row;
 }
 
 /** A click on the name of a group shows only this group. A second one shows all rows again. */

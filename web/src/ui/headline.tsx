@@ -9,8 +9,8 @@ import { full, span } from "../text/numbers";
 
 /** `node` is the only node in the picture, or empty. */
 export function headline(matrix: Matrix, maximum: number, node: string): string {
-  const { byKey, columns, coverage, fanout, rows, series } = matrix;
-  const size = `${full(rows.length)} ${byKey ? "keys" : "rows"} × ${full(columns.length - gapColumns(matrix))} columns`;
+  const { by, columns, coverage, fanout, rows, series } = matrix;
+  const size = `${full(rows.length)} ${by === "key" ? "keys" : "rows"} × ${full(columns.length - gapColumns(matrix))} columns`;
   const asked = fanout.expected > 0 || coverage ? ` (${nodeCount({ ...fanout, unlisted: [] }, coverage)})` : "";
   const view = node ? `view of ${node} only` : `cluster view${asked}`;
   return `${size} · series ${series} · max = ${full(maximum)} · ${view}`;

@@ -2,7 +2,7 @@
 
 import { computed, useSignalEffect } from "@preact/signals";
 import { useRef } from "preact/hooks";
-import { FIRST_HOT } from "../data/usual";
+import { FIRST_HOT } from "../data/shades";
 import type { RampName } from "../picture/ramps";
 import { RAMPS } from "../picture/ramps";
 import type { ColourBy } from "../picture/scale";
@@ -100,7 +100,7 @@ function Shades() {
   return (
     <p class="shades">
       Usual <Strip colours={() => shades.value.subarray(1, FIRST_HOT)} />
-      <span>Much more than usual</span> <Strip colours={() => shades.value.subarray(FIRST_HOT)} />
+      <span>Part of a warning</span> <Strip colours={() => shades.value.subarray(FIRST_HOT)} />
     </p>
   );
 }

@@ -60,12 +60,12 @@ export function linkTo(finding: string): string {
 }
 
 /**
- * Replaces a range such as "last hour" by the times that are shown now, and says whether the rows are keys. So the link
+ * Replaces a range such as "last hour" by the times that are shown now, and says what the rows are. So the link
  * shows the same data later.
  */
 function withFixedRange(state: PageState, matrix: Matrix | null): PageState {
   if (!matrix?.columns.length) return state;
-  const by = matrix.history ? (matrix.byKey ? "key" : "range") : state.by;
+  const by = matrix.history ? matrix.by : state.by;
   const range = state.range.kind === "span" ? state.range : rangeOf(matrix, 0, matrix.columns.length);
   return { ...state, by, range };
 }

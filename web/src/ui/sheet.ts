@@ -8,11 +8,11 @@ import { paintStrip } from "../picture/scale";
 import { events } from "../state/events";
 import { main } from "../state/findings";
 import * as store from "../state/store";
-import { answerOf, timeText, withClock } from "../text/findings";
+import { timeText, withClock } from "../text/findings";
 import { FROM_HISTORY, gapTexts, missingNames } from "../text/nodes";
 import { amount } from "../text/numbers";
 import { windowText, zoned } from "../text/times";
-import { frame, isUnusual, strip } from "./drawing";
+import { extras, frame, isUnusual, size, strip } from "./drawing";
 import { freshness, headline } from "./headline";
 import { signs } from "./legend";
 
@@ -28,11 +28,11 @@ export function pictureSheet(): HTMLCanvasElement | null {
   if (!current) return null;
   const { matrix, palette, utc } = current;
   const { plot, shares } = current.layout;
-  const [width, height] = [shares.x + shares.w + 8, plot.y + plot.h + 26];
+  const [width, height] = [shares.x + shares.w + 8, size.peek().height];
   const ratio = Math.max(current.ratio, 2);
   const chart = canvasOf(width, height, ratio);
   const noted = events.peek().filter(({ note }) => note);
-  const drawn = { ...current, layout: layout(width, height, noted.length > 0), ratio };
+  const drawn = { ...current, layout: layout(width, height, { ...extras.peek(), hasEvents: noted.length > 0 }), ratio };
   drawChart(chart.context, [], drawn);
   chart.context.textAlign = "center";
   chart.context.fillStyle = palette.text;
@@ -76,7 +76,7 @@ function titles(matrix: Matrix, utc: boolean): string[] {
   const found = main.peek();
   const all = headline(matrix, store.maximum.peek(), store.nodeShown.peek());
   if (!found || found.series !== matrix.series) return [all];
-  const said = answerOf(found);
+  const said = found.headline;
   const sentence = said ? said.before + said.subject + said.after : withClock(found.summary, found, utc);
   return [`${sentence}, ${timeText(found, found.since_unix_ms, utc).replace(/, for .*/, "")}`, all];
 }
@@ -106,6 +106,6 @@ function notes(matrix: Matrix, utc: boolean): string[] {
 /** What the colours mean. */
 function legend({ comparison, series }: Matrix): string {
   if (comparison) return "less – about the same – more";
-  if (isUnusual.peek()) return "usual – much more than usual";
+  if (isUnusual.peek()) return "usual – part of a warning";
   return `0 – ${amount(series, store.scale.peek().max)}, ${store.unit.peek()}, ${store.scaleName.peek()} scale`;
 }

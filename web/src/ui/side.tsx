@@ -4,18 +4,32 @@ import { useMemo } from "preact/hooks";
 import type { Matrix, NodeStatus } from "../data/matrix";
 import { isCurrent, windowMs } from "../data/matrix";
 import type { HottestCell } from "../data/stats";
-import { hottestCells } from "../data/stats";
-import { recentOf } from "../data/usual";
+import { hottestCells, recentOf } from "../data/stats";
 import { inspect } from "../state/cause";
 import type { Command } from "../state/commands";
 import { measuredOn, newest, slowest, unmeasured } from "../state/commands";
 import { main } from "../state/findings";
 import { isUtc } from "../state/prefs";
 import * as store from "../state/store";
-import { isHigh, loads, MOST_LEADERS, named, nameOf } from "../state/unusual";
-import { rangeText, shorten, shortStart } from "../text/keys";
+import { isHigh, loads, MOST_LEADERS, named } from "../state/unusual";
+import { nameOf } from "../text/findings";
+import { rangeText, shorten, startText } from "../text/keys";
+import { shortNames, without } from "../text/names";
 import { countOf, gapText } from "../text/nodes";
-import { brief, bytes, COUNTED, full, isBytes, noun, percent, plural, rate, span } from "../text/numbers";
+import {
+  brief,
+  bytes,
+  COUNTED,
+  full,
+  isBytes,
+  noun,
+  percent,
+  plural,
+  rate,
+  rough,
+  span,
+  unitOf,
+} from "../text/numbers";
 import { missingNodes } from "../text/signs";
 import { minuteAmong } from "../text/times";
 import { Banners } from "./banners";
@@ -52,39 +66,41 @@ const MUCH_MORE = 1.3;
 /** The hottest rows of the whole picture, also those that the zoom or the search hides. */
 function Hottest() {
   const matrix = store.matrix.value;
-  const hottest = useMemo(() => (matrix ? hottestNow(matrix) : []), [matrix]);
+  const hottest = useMemo(() => (matrix ? hottestNow(matrix) : []), [matrix, named.value]);
   if (!matrix || hottest.length === 0) return null;
-  const { byKey, columns, rows, series } = matrix;
+  const { by, columns, rows, series } = matrix;
   const last = columns[columns.length - 1];
   const isNow =
     !store.isPastRange.value && !store.failure.value && isCurrent(matrix, columns.length - 1, store.daemonTime.value);
-  const unit = byKey ? "requests" : noun(series);
+  const unit = unitOf(matrix);
   const isShort = hottest.some(({ column }) => missingNodes(matrix, column).nodes);
   const own = named.value.find(({ finding, isNow }) => isNow && finding === main.value);
   const isMore = own && own.count / ((windowMs(matrix) ?? 0) / 1000) > MUCH_MORE * (own.finding.rate ?? 0);
   const note = isShort
     ? "≥ at least: a node is missing"
-    : byKey
-      ? `≥ at least${isMore ? ". Nodes repeat some writes, and count each attempt." : ""}`
-      : isMore && "Nodes count one SET up to 12 times.";
+    : by === "range"
+      ? isMore && "Nodes count one SET up to 12 times."
+      : by === "key" && "≥ at least";
+  const names = hottest.map(({ row }) => without(store.prefix.value, ownRow(row)?.name ?? startText(rows[row])));
+  const short = shortNames(names, 21);
   return (
     <Card
       title={isNow ? "Hottest now" : `Hottest at ${minuteAmong(columns, last, isUtc())}`}
       aside={
-        <span class="muted" title={byKey ? undefined : COUNTED[series]}>
+        <span class="muted" title={by === "range" ? COUNTED[series] : undefined}>
           {isBytes(series) || !windowMs(matrix) ? unit : `${unit}/s`}
         </span>
       }
     >
       <ul class="hottest">
-        {hottest.map((cell) => (
-          <Hot key={rows[cell.row].id} matrix={matrix} cell={cell} />
+        {hottest.map((cell, nth) => (
+          <Hot key={rows[cell.row].id} matrix={matrix} cell={cell} name={short[nth]} />
         ))}
       </ul>
       {note && <p class="muted">{note}</p>}
       {rows.length > hottest.length && (
         <button type="button" class="link" onClick={() => document.querySelector(".below")?.scrollIntoView()}>
-          All {full(rows.length)} {byKey ? "keys" : "ranges"}
+          All {full(rows.length)} {by}s
         </button>
       )}
     </Card>
@@ -94,24 +110,35 @@ function Hottest() {
 /** Single windows have much noise, so a row has its mean of some seconds. But a new hot spot is there at once. */
 function hottestNow(matrix: Matrix): HottestCell[] {
   const recent = recentOf(matrix);
+  if (matrix.by === "pattern") {
+    // One sample in the newest window is no hot spot. What the daemon has found is, and it has its rate since it began.
+    const value = (row: number) => (ownRow(row)?.isNow ? (ownRow(row)?.count ?? 0) : recent.rows[row]);
+    const all = matrix.rows.map((_, row) => ({ row, column: recent.to - 1, value: value(row) }));
+    return hottestOf(all.filter(({ value }) => value > 0));
+  }
   const cells = hottestCells(matrix, matrix.rows.keys(), 2 * MOST).map((cell) => {
     const mean = recent.rows[cell.row];
-    return cell.value > 2 * mean ? cell : { ...cell, column: recent.column, value: mean };
+    return cell.value > 2 * mean ? cell : { ...cell, column: recent.to - 1, value: mean };
   });
-  return cells.sort((a, b) => b.value - a.value).slice(0, MOST);
+  return hottestOf(cells);
 }
 
-function Hot({ matrix, cell: { column, row, value } }: { matrix: Matrix; cell: HottestCell }) {
+const hottestOf = (cells: HottestCell[]) => cells.sort((a, b) => b.value - a.value).slice(0, MOST);
+
+/** What is unusual in this row alone. */
+const ownRow = (row: number) =>
+  named.value.find((one) => store.shown.value[one.row] === row && one.rowEnd === one.row + 1);
+
+function Hot({ matrix, cell: { column, row, value }, name }: { matrix: Matrix; cell: HottestCell; name: string }) {
   const described = matrix.rows[row];
   const shown = store.shown.value.indexOf(row);
-  const unusual = named.value.find((one) => one.row <= shown && shown < one.rowEnd);
   const { bound, nodes } = missingNodes(matrix, column);
   const width = windowMs(matrix);
   const perSecond = width ? value / (width / 1000) : value;
   const speed = isBytes(matrix.series)
     ? rate(matrix.series, value, width)
     : perSecond < 10
-      ? brief(perSecond)
+      ? brief(matrix.by === "range" ? perSecond : rough(perSecond))
       : full(Math.round(perSecond));
   const { y0, y1 } = store.visible.value;
   return (
@@ -125,7 +152,7 @@ function Hot({ matrix, cell: { column, row, value } }: { matrix: Matrix; cell: H
           inspect({ bucket: described.id, time: matrix.columns[column] });
         }}
       >
-        {unusual && unusual.rowEnd - unusual.row === 1 ? shorten(unusual.name, 20) : shortStart(described, 20)}
+        {name}
       </button>
       <Line matrix={matrix} row={row} most={48} />
       <span title={nodes}>
@@ -167,7 +194,7 @@ function Leaders() {
   const matrix = store.matrix.value;
   if (!matrix || loads.value.length === 0) return null;
   const isHot = loads.value.some(({ hot }) => hot > 0);
-  const what = noun(matrix.series, matrix.byKey);
+  const what = noun(matrix.series);
   const isOne = loads.value.length > 1 && loads.value.filter(({ share }) => share > 0).length === 1;
   return (
     <Card title={`${what[0].toUpperCase()}${what.slice(1)} by leader`}>

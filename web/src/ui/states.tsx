@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import type { Failure } from "../data/request";
-import { asksForKeys, chooseRowsBy, hasHistory } from "../state/history";
+import { askedRows, chooseRowsBy, hasHistory } from "../state/history";
 import { poll } from "../state/poll";
 import { isUtc } from "../state/prefs";
 import * as store from "../state/store";
@@ -47,7 +47,7 @@ function Panel({
 }
 
 function Failed({ failure }: { failure: Failure }) {
-  if (asksForKeys.value && [403, 404, 503].includes(failure.status)) return <NoKeys failure={failure} />;
+  if (askedRows.value !== "range" && [403, 404, 503].includes(failure.status)) return <NoKeys failure={failure} />;
   const { title, advice, signIn } = adviceFor(failure);
   return (
     <Panel title={title} tone="no-picture-bad">
@@ -63,11 +63,11 @@ function Failed({ failure }: { failure: Failure }) {
   );
 }
 
-/** Somebody chose "Keys", but the daemon does not show them. */
+/** Somebody chose "Keys" or "Patterns", but the daemon does not show them. */
 function NoKeys({ failure }: { failure?: Failure }) {
   return (
-    <Panel title="There are no keys to show">
-      <p>{failure ? causeProblem(failure) : "The history has no hot keys in this time range. Choose another one."}</p>
+    <Panel title={`There are no ${askedRows.value}s to show`}>
+      <p>{failure ? causeProblem(failure) : "The history has none in this time range. Choose another one."}</p>
       <button type="button" class="button button-main" onClick={() => chooseRowsBy("range")}>
         Show ranges
       </button>
@@ -93,7 +93,7 @@ function Waiting() {
 }
 
 function NoTraffic() {
-  if (store.matrix.value?.byKey) return <NoKeys />;
+  if (store.matrix.value?.by !== "range") return <NoKeys />;
   return (
     <Panel title={`No ${noun(store.series.value)} in this time range`}>
       <p>{noTrafficText()}</p>
@@ -130,6 +130,13 @@ function noTrafficText(): string {
 }
 
 function NoMatch() {
+  if (store.openPattern.value && askedRows.value === "key") {
+    return (
+      <Panel title="No key of this pattern is recorded">
+        <p>Only the hottest keys of each window are recorded, and none of these was among them.</p>
+      </Panel>
+    );
+  }
   return (
     <Panel title="No row matches the search">
       <p>

@@ -1,7 +1,7 @@
 /** The table of the hottest rows in view. It has the same data as the picture, also for screen readers. */
 
 import { computed, signal } from "@preact/signals";
-import type { Matrix } from "../data/matrix";
+import type { By, Matrix } from "../data/matrix";
 import { idAt, isUncounted, windowMs } from "../data/matrix";
 import type { RowStats, SortKey } from "../data/stats";
 import { largestTotal, sortRows } from "../data/stats";
@@ -9,10 +9,11 @@ import { inspect } from "../state/cause";
 import { leaders } from "../state/leaders";
 import { isUtc } from "../state/prefs";
 import * as store from "../state/store";
-import { BOOKKEEPING, NOT_HOT } from "../text/cell";
+import { BOOKKEEPING, unknownText } from "../text/cell";
 import { leaderText } from "../text/groups";
-import { endText, nameText, rangeText, shorten, shortStart, startText } from "../text/keys";
-import { full, noun, plural, rate } from "../text/numbers";
+import { endText, nameText, rangeText, shorten, startText } from "../text/keys";
+import { shortName } from "../text/names";
+import { full, plural, rate, unitOf } from "../text/numbers";
 import { missingNodes } from "../text/signs";
 import { timeAmong, windowText } from "../text/times";
 import { Bar, Card, useKeptFocus } from "./parts";
@@ -40,6 +41,7 @@ export function HotTable() {
   const stats = store.stats.value;
   if (!matrix || !stats || stats.rows.length === 0) return null;
   const rows = sorted.value.slice(0, limit.value);
+  const names = rows.map(({ row }) => startText(matrix.rows[row]));
   const { from, to } = stats.window;
   const utc = isUtc();
   const time = windowText(matrix, from, to - 1, utc);
@@ -49,7 +51,7 @@ export function HotTable() {
     : `Window ending ${timeAmong(matrix.columns, matrix.columns[stats.latestColumn], utc)}${nodes}`;
   return (
     <Card
-      title={matrix.byKey ? "Hottest keys" : "Hottest rows"}
+      title={matrix.by === "key" ? "Hottest keys" : "Hottest rows"}
       box={box}
       aside={
         <span class="muted">
@@ -60,18 +62,16 @@ export function HotTable() {
       <div class="table-box">
         <table class="table table-stacked table-sorted">
           <caption class="sr-only">
-            Rows in view by traffic, {noun(matrix.series, matrix.byKey)}, {time}
+            Rows in view by traffic, {unitOf(matrix)}, {time}
           </caption>
-          <Headings counts={noun(matrix.series, matrix.byKey)} latest={latest} byKey={matrix.byKey} />
+          <Headings counts={unitOf(matrix)} latest={latest} by={matrix.by} />
           <tbody>
             {rows.map((row) => (
-              <Line key={matrix.rows[row.row].id} row={row} latest={latest} />
+              <Line key={matrix.rows[row.row].id} row={row} latest={latest} names={names} />
             ))}
           </tbody>
         </table>
-        {sorted.value.length === 0 && (
-          <p class="muted">The rows in view have no {noun(matrix.series, matrix.byKey)}.</p>
-        )}
+        {sorted.value.length === 0 && <p class="muted">The rows in view have no {unitOf(matrix)}.</p>}
       </div>
       {sorted.value.length > rows.length && (
         <button
@@ -88,15 +88,19 @@ export function HotTable() {
   );
 }
 
-function Headings({ counts, latest, byKey }: { counts: string; latest: string; byKey: boolean }) {
+function Headings({ counts, latest, by }: { counts: string; latest: string; by: By }) {
   return (
     <thead>
       <tr>
-        <Heading by="key" text={byKey ? "Key" : "Key range"} />
-        <Heading by="total" text={`Total ${counts}${byKey ? ", at least" : ""}`} kind="number" />
+        <Heading by="key" text={{ range: "Key range", key: "Key", pattern: "Pattern" }[by]} />
+        <Heading
+          by="total"
+          text={`Total ${counts}${{ range: "", key: ", at least", pattern: ", estimated" }[by]}`}
+          kind="number"
+        />
         <Heading by="peak" text="Peak window" kind="number" />
         <Heading by="latest" text={latest} kind="number" />
-        <th scope="col">Raft</th>
+        {by === "range" && <th scope="col">Raft</th>}
       </tr>
     </thead>
   );
@@ -121,7 +125,7 @@ function Heading({ by, text, kind = "" }: { by: SortKey; text: string; kind?: "n
   );
 }
 
-function Line({ row, latest }: { row: RowStats; latest: string }) {
+function Line({ row, latest, names }: { row: RowStats; latest: string; names: string[] }) {
   const matrix = store.matrix.value;
   if (!matrix) return null;
   const described = matrix.rows[row.row];
@@ -135,10 +139,12 @@ function Line({ row, latest }: { row: RowStats; latest: string }) {
         <button
           type="button"
           class="row-button"
-          title={matrix.byKey ? startText(described) : `${rangeText(described)}\n${nameText(id)}`}
+          title={matrix.by !== "range" ? startText(described) : `${rangeText(described)}\n${nameText(id)}`}
           onClick={() => inspect({ bucket: id, time: matrix.columns[row.peakColumn] })}
         >
-          <span class="key">{shortStart(described, KEY_LENGTH)}</span>
+          <span class="key">
+            {shortName(startText(described), names, matrix.by === "range" ? KEY_LENGTH : 2 * KEY_LENGTH)}
+          </span>
           {end && <span class="key muted under">… {shorten(end, KEY_LENGTH)}</span>}
         </button>
         {described.bookkeeping && (
@@ -157,7 +163,7 @@ function Line({ row, latest }: { row: RowStats; latest: string }) {
       <td class="number" data-label={latest}>
         <Latest matrix={matrix} row={row} />
       </td>
-      <RaftCell matrix={matrix} row={row} />
+      {matrix.by === "range" && <RaftCell matrix={matrix} row={row} />}
     </tr>
   );
 }
@@ -166,7 +172,7 @@ function Latest({ matrix, row }: { matrix: Matrix; row: RowStats }) {
   const column = store.stats.value?.latestColumn ?? 0;
   if (matrix.before) return full(row.latest);
   if (isUncounted(matrix, row.row, column)) return <span class="muted">not counted</span>;
-  if (matrix.byKey && !row.latest) return <span class="muted">{NOT_HOT}</span>;
+  if (matrix.by !== "range" && !row.latest) return <span class="muted">{unknownText(matrix)}</span>;
   return (
     <>
       {full(row.latest)} <span class="muted under">{rate(matrix.series, row.latest, windowMs(matrix))}</span>
