@@ -169,6 +169,9 @@ pub(super) struct DemoArgs {
     /// The same seed gives the same traffic
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(super) seed: u64,
+    /// Simulate elastickv's defaults: one key range, with the keys, tables and response times of a shop [default: 256 ranges]
+    #[arg(long)]
+    pub(super) one_range: bool,
 }
 
 #[derive(Debug, Args)]

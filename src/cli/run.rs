@@ -108,13 +108,20 @@ pub(super) fn demo(args: &DemoArgs) -> Result {
     log_warnings();
     let signals = receive_signals()?;
     let options = Options { nodes: args.nodes.into(), seed: args.seed, ..Options::default() };
-    let cluster = Cluster::start(options).map_err(|error| failed(format!("start a node: {error}")))?;
+    let start = if args.one_range { Cluster::with_one_range } else { Cluster::start };
+    let cluster = start(options).map_err(|error| failed(format!("start a node: {error}")))?;
     let folder = TemporaryFolder::new().map_err(|error| failed(format!("make a folder: {error}")))?;
     let mut loaded = Loaded::from(config_of_demo(args, &cluster, &folder).map_err(failed)?);
+    let host = if args.one_range { "{host}" } else { "127.0.0.1" };
     loaded.additions.node_metrics_url =
-        cluster.addresses().first().map(|node| AdminUrl(format!("http://{node}{METRICS_PATH}")));
+        cluster.addresses().first().map(|node| AdminUrl(format!("http://{host}:{}{METRICS_PATH}", node.port())));
     task::block_on(async {
         let daemon = Daemon::bind(loaded.into(), signals, None).await?;
+        if args.one_range {
+            writeln!(io::stderr(), "Recording the last minutes…")?;
+            daemon.service.open_history().await;
+            cluster.play_past(async || daemon.service.record_once().await).await;
+        }
         print_welcome(&format!("http://{}", daemon.address), &cluster)?;
         Ok(daemon.serve().await)
     })

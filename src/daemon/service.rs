@@ -300,8 +300,7 @@ impl Service {
         join(join(search, record), refresh).await;
     }
 
-    /// One round of the recorder, for a replay.
-    #[cfg(test)]
+    /// One round of the recorder, for a replay and for the past of the demo.
     pub(crate) async fn record_once(&self) {
         self.recorder.record(&self.active().own()).await;
     }

@@ -3,7 +3,10 @@
 //! At the start, one key has been hot for some minutes. Later, there is a hot range. The rest of the traffic is steady.
 //! Nodes go down, so that others lead their groups, and come back on the same port. All counts are computed from a seed
 //! and the time since the start. So there is a history from the beginning.
+//!
+//! The cluster has 256 key ranges, or one with the applications of `apps`.
 
+mod apps;
 mod node;
 #[cfg(test)]
 mod tests;
@@ -31,6 +34,8 @@ use crate::http::{ServeOptions, serve};
 const STEP: i64 = 2000;
 /// The length of the history at the start.
 const HISTORY: i64 = 600_000;
+/// How much of it `play_past` lets a daemon record: four usual minutes, and the first three of the incident.
+const PLAYED: i64 = 420_000;
 /// How long a node keeps a window.
 const KEEP: i64 = 3_600_000;
 
@@ -76,6 +81,7 @@ impl Default for Outages {
 #[derive(Debug)]
 pub struct Cluster {
     addresses: Vec<SocketAddr>,
+    nodes: Vec<Arc<Node>>,
     tasks: Vec<JoinHandle<()>>,
     /// The nodes run as long as this exists.
     alive: Arc<()>,
@@ -84,17 +90,51 @@ pub struct Cluster {
 impl Cluster {
     /// Opens a port for every node and starts all nodes.
     pub fn start(Options { nodes, seed, outages }: Options) -> io::Result<Self> {
-        let traffic = Arc::new(Traffic::new(seed, nodes, outages));
-        let epoch_unix_ms = Timestamp::now().as_millisecond();
-        let mut cluster = Self { addresses: Vec::new(), tasks: Vec::new(), alive: Arc::default() };
-        for index in 0..nodes {
-            let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        Self::with(Traffic::new(seed, nodes, outages))
+    }
+
+    /// The same with elastickv's defaults. The nodes have one port on 127.0.0.1, 127.0.0.2 and so on, so that one URL with
+    /// `{host}` leads to the metrics of each.
+    pub(crate) fn with_one_range(Options { nodes, seed, outages }: Options) -> io::Result<Self> {
+        Self::with(Traffic::new(seed, nodes, outages).with_one_range())
+    }
+
+    fn with(traffic: Traffic) -> io::Result<Self> {
+        let (traffic, now) = (Arc::new(traffic), Timestamp::now().as_millisecond());
+        // Its windows are those of the daemon, so that the metrics and the samples are about the same time.
+        let epoch_unix_ms = if traffic.is_one_range { now - now % apps::STEP } else { now };
+        let mut cluster = Self { addresses: Vec::new(), nodes: Vec::new(), tasks: Vec::new(), alive: Arc::default() };
+        for (index, host) in (0..traffic.nodes).zip(Ipv4Addr::LOCALHOST.to_bits()..) {
+            let listener = match cluster.addresses.first().filter(|_| traffic.is_one_range) {
+                Some(first) => TcpListener::bind((Ipv4Addr::from_bits(host), first.port()))?,
+                None => TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?,
+            };
             let address = listener.local_addr()?;
             let node = Arc::new(Node::new(index, &traffic, epoch_unix_ms));
             cluster.addresses.push(address);
+            cluster.nodes.push(Arc::clone(&node));
             cluster.tasks.push(task::spawn(run(node, address, listener, Arc::downgrade(&cluster.alive))));
         }
         Ok(cluster)
+    }
+
+    /// Lets the time before the start pass quickly, and calls `record` after each window. Nodes tell their keys and metrics only
+    /// of the present, so a daemon would otherwise have no patterns, and no usual response time.
+    pub(crate) async fn play_past(&self, record: impl AsyncFn()) {
+        // By then, all nodes have ended their window.
+        let mut at = apps::STEP / 5 - PLAYED;
+        while self.nodes.first().is_some_and(|node| node.is_past(at)) {
+            self.set_clocks(at);
+            record().await;
+            at += apps::STEP;
+        }
+        self.set_clocks(i64::MAX);
+    }
+
+    fn set_clocks(&self, at: i64) {
+        for node in &self.nodes {
+            node.stop_clock_at(at);
+        }
     }
 
     /// The addresses of the nodes. They stay the same when a node goes down and comes back.

@@ -3,8 +3,11 @@
 use std::{
     cmp::Reverse,
     collections::BTreeMap,
-    fmt::Write,
-    sync::{Arc, Mutex, PoisonError},
+    fmt::{self, Write},
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicI64, Ordering},
+    },
 };
 
 use async_std::task;
@@ -13,8 +16,8 @@ use serde_json::{Value, json};
 use tide::{Request, Response, StatusCode};
 
 use super::{
-    STEP,
-    traffic::{GROUPS, Incident, MORE, Traffic, WRITES_PER_READ, Window},
+    HISTORY, STEP, apps,
+    traffic::{Incident, MORE, Traffic, WRITES_PER_READ, Window},
 };
 use crate::{
     elastickv::REDIS_DURATIONS,
@@ -30,8 +33,16 @@ pub(super) struct Node {
     traffic: Arc<Traffic>,
     /// The start of the cluster.
     epoch_unix_ms: i64,
+    /// Its clock stands at this time, while the past is recorded.
+    stands_at: AtomicI64,
     /// The windows that were asked for, by their ends. So each request computes only what is new.
     windows: Mutex<BTreeMap<i64, Arc<Window>>>,
+}
+
+impl fmt::Debug for Node {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.id())
+    }
 }
 
 /// The routes of one node.
@@ -68,7 +79,13 @@ fn invalid(error: &impl ToString) -> Refusal {
 
 impl Node {
     pub(super) fn new(index: usize, traffic: &Arc<Traffic>, epoch_unix_ms: i64) -> Self {
-        Self { index, traffic: Arc::clone(traffic), epoch_unix_ms, windows: Mutex::default() }
+        Self {
+            index,
+            traffic: Arc::clone(traffic),
+            epoch_unix_ms,
+            stands_at: i64::MAX.into(),
+            windows: Mutex::default(),
+        }
     }
 
     /// `n1`, `n2`, …
@@ -77,7 +94,20 @@ impl Node {
     }
 
     fn now(&self) -> i64 {
-        Timestamp::now().as_millisecond() - self.epoch_unix_ms
+        (Timestamp::now().as_millisecond() - self.epoch_unix_ms).min(self.stands_at.load(Ordering::Relaxed))
+    }
+
+    fn timestamp(&self) -> Timestamp {
+        Timestamp::from_millisecond(self.epoch_unix_ms + self.now()).unwrap_or_default()
+    }
+
+    pub(super) fn is_past(&self, at: i64) -> bool {
+        self.epoch_unix_ms + at < Timestamp::now().as_millisecond()
+    }
+
+    /// With a time in the past, this sets its clock back.
+    pub(super) fn stop_clock_at(&self, at: i64) {
+        self.stands_at.store(at, Ordering::Relaxed);
     }
 
     pub(super) fn is_up(&self) -> bool {
@@ -96,7 +126,7 @@ impl Node {
 
     fn matrix_answer(&self, query: &str) -> Result<Vec<u8>, Refusal> {
         let query = MatrixQuery::parse(query).map_err(|error| invalid(&error))?;
-        let generated_at = Some(Timestamp::now().to_string());
+        let generated_at = Some(self.timestamp().to_string());
         Ok(matrix::encode(&Matrix { generated_at, ..self.matrix(&query, self.now()) }))
     }
 
@@ -146,11 +176,12 @@ impl Node {
             return Err((StatusCode::NotFound, NO_SNAPSHOT, message.to_owned()));
         };
         let writes: u64 = keys.iter().map(|key| key.count).sum();
+        let sample_rate = if self.traffic.is_one_range { apps::SAMPLE_RATE } else { 1 };
         keys.truncate(top);
         let mut list = json!({
             "route_id": row.route_id, "label": row.label, "sub_bucket": row.sub_bucket, "series": Series::Writes,
-            "keys": keys, "approximate": true, "sample_rate": 1, "sampled_n": writes, "dropped_samples": 0,
-            "skipped_long_keys": 0, "degraded": false, "error_bound": 0,
+            "keys": keys, "approximate": true, "sample_rate": sample_rate, "dropped_samples": 0,
+            "sampled_n": writes / u64::from(sample_rate), "skipped_long_keys": 0, "degraded": false, "error_bound": 0,
             "snapshot_at": Timestamp::from_millisecond(end_unix_ms).unwrap_or_default(),
         });
         // A real node leaves out the parts of the name that were not asked for.
@@ -174,17 +205,22 @@ impl Node {
 
     fn cluster(&self) -> Value {
         let members: Vec<_> = (0..self.traffic.nodes).map(id).collect();
-        let groups = (0..GROUPS).map(|group| {
+        let groups = (0..self.traffic.groups()).map(|group| {
             let (leader, _) = self.traffic.leader(group, self.now());
             let is_leader = leader == self.index;
             json!({ "group_id": group + 1, "is_leader": is_leader, "leader_id": id(leader), "members": members })
         });
         let groups: Vec<_> = groups.collect();
-        json!({ "node_id": self.id(), "version": "demo", "timestamp": Timestamp::now(), "groups": groups })
+        json!({ "node_id": self.id(), "version": "demo", "timestamp": self.timestamp(), "groups": groups })
     }
 
     /// How many requests the cluster has answered since its start, and how long they took, for Prometheus.
     fn metrics(&self) -> String {
+        if self.traffic.is_one_range {
+            let ends = (1 - HISTORY / apps::STEP..=self.now().div_euclid(apps::STEP)).map(|nth| nth * apps::STEP);
+            let led = ends.filter(|end| self.traffic.leader(0, *end).0 == self.index);
+            return apps::metrics(self.traffic.seed, &self.id(), led) + &self.raft_metrics();
+        }
         let usual: f64 = self.traffic.ranges.iter().map(|range| range.rate).sum();
         let (mut reads, mut writes, mut slow_writes) = (0.0, 0.0, 0.0);
         for at in (0..self.now() / STEP).map(|window| window * STEP) {
@@ -221,7 +257,7 @@ impl Node {
     /// Which groups the node leads, and their terms.
     fn raft_metrics(&self) -> String {
         let mut text = String::new();
-        for (group, id) in (0..GROUPS).zip(1..) {
+        for (group, id) in (0..self.traffic.groups()).zip(1..) {
             let (leader, term) = self.traffic.leader(group, self.now());
             let leads = u8::from(leader == self.index);
             let _infallible = writeln!(text, "elastickv_raft_local_state{{group=\"{id}\",state=\"leader\"}} {leads}");

@@ -195,3 +195,17 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn with_one_range_the_samples_of_the_leader_stand_for_its_writes_and_one_key_is_hot() {
+    let traffic = Arc::new(Traffic::new(1, 3, None).with_one_range());
+    let redis = "route:1:redis".parse().unwrap();
+    assert!(node(0, &traffic).hot_keys(&redis, 0).is_none(), "a follower");
+    for (now, is_hot) in [(-300_000, false), (0, true)] {
+        let (keys, _) = node(1, &traffic).hot_keys(&redis, now).unwrap();
+        let (sampled, rows) = (keys.iter().map(|key| key.count).sum::<u64>(), matrix(&traffic, 1, now).rows);
+        let written = *rows[1].values.last().unwrap();
+        assert!(sampled.abs_diff(written) < written / 8, "{sampled} of {written}");
+        assert_eq!(keys[0].key.ends_with(b"limit:48213") && keys[0].count > sampled / 3, is_hot);
+    }
+}

@@ -9,7 +9,7 @@ use std::{
 
 use fastrand::Rng;
 
-use super::{HISTORY, KEEP, Outages, STEP};
+use super::{HISTORY, KEEP, Outages, STEP, apps};
 use crate::{elastickv::RAW_KEYS, matrix::RowMeta, questions::StoredKey};
 
 /// How many Raft groups share the key space.
@@ -59,6 +59,7 @@ const FAMILIES: [Family; 11] = [
 ];
 
 /// One key range, a row of the matrix.
+#[derive(Default)]
 pub(super) struct Range {
     /// The first range has no first key, and the last one no end.
     pub(super) meta: RowMeta,
@@ -157,31 +158,66 @@ pub(super) struct Window {
 }
 
 pub(super) struct Traffic {
-    seed: u64,
+    pub(super) seed: u64,
     pub(super) nodes: usize,
     outages: Option<Outages>,
     pub(super) ranges: Vec<Range>,
+    /// Whether it has one range and one Raft group, with the traffic of `apps`.
+    pub(super) is_one_range: bool,
 }
 
 impl Traffic {
     /// A cluster with only one node has no outages.
     pub(super) fn new(seed: u64, nodes: usize, outages: Option<Outages>) -> Self {
-        Self { seed, nodes, outages: outages.filter(|_| nodes > 1), ranges: ranges(seed, nodes) }
+        Self { seed, nodes, outages: outages.filter(|_| nodes > 1), ranges: ranges(seed, nodes), is_one_range: false }
+    }
+
+    /// The same nodes and outages with elastickv's defaults. The only range has a row for each protocol.
+    pub(super) fn with_one_range(self) -> Self {
+        let row = |label: &str| Range {
+            meta: RowMeta {
+                bucket_id: format!("route:1:{label}"),
+                label: Some(label.to_owned()),
+                route_count: 1,
+                ..RowMeta::default()
+            },
+            item_bytes: PLAIN.item_bytes,
+            ..Range::default()
+        };
+        Self { ranges: apps::LABELS.map(row).into(), is_one_range: true, ..self }
+    }
+
+    /// The length of a window.
+    pub(super) fn step(&self) -> i64 {
+        if self.is_one_range { apps::STEP } else { STEP }
+    }
+
+    pub(super) fn groups(&self) -> usize {
+        if self.is_one_range { 1 } else { GROUPS }
     }
 
     /// When the windows end that `node` has at the time `now`. As on a real cluster, no two nodes share a timestamp.
     pub(super) fn ends(&self, node: usize, now: i64) -> impl Iterator<Item = i64> {
-        let phase = ((2 * node as u64 + 1) * STEP.unsigned_abs() / (2 * self.nodes as u64)).cast_signed();
+        let step = self.step();
+        // Real nodes that were started together end their windows a moment after each other.
+        let spread = if self.is_one_range { step / 10 } else { step };
+        let phase = ((2 * node as u64 + 1) * spread.unsigned_abs() / (2 * self.nodes as u64)).cast_signed();
         let first = (now - KEEP).max(-HISTORY) - phase;
-        let ends = (first.div_euclid(STEP) + 1..=(now - phase).div_euclid(STEP)).map(move |index| index * STEP + phase);
+        let ends = (first.div_euclid(step) + 1..=(now - phase).div_euclid(step)).map(move |index| index * step + phase);
         // A node that goes down loses its current window.
-        ends.filter(move |end| self.is_up(node, end - STEP) && self.is_up(node, *end))
+        ends.filter(move |end| self.is_up(node, end - step) && self.is_up(node, *end))
     }
 
     /// What `node` counted in the window that ends at `end`.
     pub(super) fn window(&self, node: usize, end: i64) -> Window {
         let up: Vec<usize> = (0..self.nodes).filter(|node| self.is_up(*node, end)).collect();
-        let leaders: Vec<_> = (0..GROUPS).map(|group| self.leader(group, end)).collect();
+        let leaders: Vec<_> = (0..self.groups()).map(|group| self.leader(group, end)).collect();
+        if self.is_one_range {
+            let idle = || vec![[0, 0]; self.ranges.len()];
+            let counts =
+                if leaders[0].0 == node { apps::counts(self.seed, end - end.rem_euclid(apps::STEP)) } else { idle() };
+            return Window { end, leaders, counts };
+        }
         // All counts of a window are those of its middle.
         let at = end - STEP / 2;
         let count = |(range, row): (&Range, usize)| {
@@ -199,9 +235,18 @@ impl Traffic {
         Window { end, leaders, counts }
     }
 
-    /// How often `node` counted the writes to each key of a range. Usually, the second key has half as many as the first one,
+    /// How often `node` counted the writes to each key of a row.
+    pub(super) fn hot_keys(&self, node: usize, row: usize, window: &Window) -> Vec<StoredKey> {
+        match self.is_one_range {
+            false => self.keys_of_range(node, row, window).collect(),
+            true if window.counts[row][1] == 0 => Vec::new(),
+            true => apps::samples(self.seed, row, window.end - window.end.rem_euclid(apps::STEP)),
+        }
+    }
+
+    /// Usually, the second key has half as many as the first one,
     /// the third key a third, and so on.
-    pub(super) fn hot_keys(&self, node: usize, row: usize, window: &Window) -> impl Iterator<Item = StoredKey> {
+    fn keys_of_range(&self, node: usize, row: usize, window: &Window) -> impl Iterator<Item = StoredKey> {
         let range = &self.ranges[row];
         let skew = Incident::in_range(range, window.end - STEP / 2).map_or(1.0, |incident| incident.key_skew);
         let weights = (1..=KEYS_PER_RANGE).map(move |rank| f64::from(rank).powf(-skew));
@@ -224,7 +269,8 @@ impl Traffic {
     /// The leader of `group` at the time `at`, and its term. While its usual leader is down, another node leads, and each of
     /// these two changes starts a new term. The first node leads most groups already, so it gets no more of them.
     pub(super) fn leader(&self, group: usize, at: i64) -> (usize, u64) {
-        let usual = group % self.nodes;
+        // The only group has a leader that goes down, and the daemon is beside a follower.
+        let usual = (group + usize::from(self.is_one_range)) % self.nodes;
         let leader = [usual].into_iter().chain(1..self.nodes).find(|node| self.is_up(*node, at)).unwrap_or(0);
         // How many of the first outages are those of the usual leader.
         let own = |outages| if usual == 0 { 0 } else { (outages + self.victims() - usual as u64) / self.victims() };
@@ -264,6 +310,6 @@ pub(super) fn events(mean: f64, random: &mut Rng) -> u64 {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "these times lie far below 2^52 ms")]
-fn seconds(millis: i64) -> f64 {
+pub(super) fn seconds(millis: i64) -> f64 {
     millis as f64 / 1000.0
 }
