@@ -40,7 +40,11 @@ test("what is not known is not well", () => {
 
 test("only a warning makes a node slow", () => {
   const up = ["n1", "n2"].map((id) => signal(id, "up", [1, 1, 1, 1]));
-  const findings = [about("n1", "node_slow"), about("n2", "leader_skew", { severity: "info" })];
+  const findings = [
+    about("n1", "node_slow"),
+    about("n2", "node_slow", { severity: "info" }),
+    about("n2", "leader_skew"),
+  ];
   expect(states(up, findings)).toEqual(["n1 slow", "n2 follows"]);
 });
 

@@ -11,7 +11,7 @@ const BINARY =
   process.env.KEYVIZ_FANOUT ?? fileURLToPath(new URL("../../../target/debug/keyviz-fanout", import.meta.url));
 
 /** Much longer than a start takes, because the machine may be busy. */
-const START_TIMEOUT_MS = 30_000;
+const START_TIMEOUT_MS = 120_000;
 
 export interface Running {
   /** The URL without a slash at the end. */
@@ -25,12 +25,8 @@ export interface Daemon extends Running {
 }
 
 /** Starts `keyviz-fanout demo`. */
-export function startDemo(seed = 1): Promise<Running> {
-  return start(
-    ["demo", "--seed", `${seed}`, "--listen", "127.0.0.1:0"],
-    "stdout",
-    /Open\s+(http:\S+)\/admin\/keyviz\//,
-  );
+export function startDemo(...options: string[]): Promise<Running> {
+  return start(["demo", "--listen", "127.0.0.1:0", ...options], "stdout", /Open\s+(http:\S+)\/admin\/keyviz\//);
 }
 
 /** Starts a daemon with its own configuration file and port. */

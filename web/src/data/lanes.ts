@@ -40,8 +40,14 @@ const MEANINGS: [NodeState, measure: string, test: (value: number) => boolean][]
   ["down", "up", (share) => share < 1],
 ];
 
-/** Other warnings about a node, such as a full Raft queue, mean that it is slow. */
-const KINDS: Record<string, NodeState> = { node_down: "down", node_behind: "behind" };
+/** What a warning about a node says of it. */
+const KINDS: Record<string, NodeState | undefined> = {
+  node_down: "down",
+  node_behind: "behind",
+  node_slow: "slow",
+  raft_queue: "slow",
+  compaction_debt: "slow",
+};
 
 /** With more nodes, only those get a lane that are not well. Each takes the room of a row. */
 export const MOST_LANES = 5;
@@ -53,8 +59,9 @@ export function lanesOf(signals: NodeSignal[], findings: Finding[], from: number
     all.set(node, [...(all.get(node) ?? []), ...spans.filter((span) => span.to > from && span.from < to)]);
   for (const signal of signals) put(signal.subject.id, spansOf(signal, to));
   for (const { kind, severity, since_unix_ms, subject, until_unix_ms } of findings) {
-    if (subject?.kind !== "node" || severity === "info") continue;
-    put(subject.id, [{ state: KINDS[kind] ?? "slow", from: since_unix_ms, to: until_unix_ms ?? to }]);
+    const state = KINDS[kind];
+    if (!state || subject?.kind !== "node" || severity === "info") continue;
+    put(subject.id, [{ state, from: since_unix_ms, to: until_unix_ms ?? to }]);
   }
   const lanes = [...all]
     .filter(([, spans]) => spans.length > 0)

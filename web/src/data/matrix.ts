@@ -94,6 +94,8 @@ export interface Change {
   rate_before: number;
   /** Only the hottest keys are recorded, so the smaller rate is the most that it can have been. */
   at_most?: boolean;
+  /** What its rates count, such as `stored writes`. An older daemon does not tell. */
+  unit?: string;
   /** Of all traffic. It orders the changes. */
   share?: number;
 }
@@ -110,7 +112,7 @@ export interface Comparison {
   /** The most important first. */
   changes: Change[];
   /** The same for key patterns, if the session may see them. */
-  pattern_changes?: Change[];
+  pattern_changes?: Change[] | null;
 }
 
 export interface Matrix {

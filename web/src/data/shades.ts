@@ -36,7 +36,8 @@ export const limitOf = ({ rows, usual }: Unusual, row: number) =>
 export function shadesOf({ codes, columns }: Matrix, found: Unusual[]): Uint16Array {
   const out = new Uint16Array(codes.length);
   const top = darkestOf(codes);
-  const quiet = new Uint8Array(CODES).map((_, code) => code && 1 + Math.min(code / top, 1) * (FIRST_HOT - 2));
+  // Codes are logarithms. Squared, they leave more shades for the busy rows.
+  const quiet = new Uint8Array(CODES).map((_, code) => code && 1 + Math.min(code / top, 1) ** 2 * (FIRST_HOT - 2));
   for (let cell = 0; cell < codes.length; cell++) out[cell] = quiet[codes[cell]];
   for (const one of found) {
     for (const row of one.rows) {

@@ -94,9 +94,9 @@ export interface Named extends Group {
 
 /** In a comparison, what has changed, the largest change first. */
 export const changes = computed(() => {
-  const { changes = [], pattern_changes = [] } = store.matrix.value?.comparison ?? {};
+  const { changes = [], pattern_changes } = store.matrix.value?.comparison ?? {};
   // A hot key is in both lists.
-  const more = pattern_changes.filter(({ bucket_id }) => !changes.some((one) => one.bucket_id === bucket_id));
+  const more = (pattern_changes ?? []).filter(({ bucket_id }) => !changes.some((one) => one.bucket_id === bucket_id));
   const all = [...changes];
   for (const one of more) {
     const at = all.findIndex(({ share = 0 }) => share <= (one.share ?? 0));

@@ -291,7 +291,11 @@ function What({ finding, generatedAt }: { finding: Finding; generatedAt: number 
         {kind === "hot_key" && subject?.kind !== "key" && top_keys.length === 0 && (
           <p>To see which key, sign in with full access</p>
         )}
-        {kind === "node_down" && tone !== "ended" && <AboutNodes />}
+        {kind === "node_down" && tone !== "ended" && (
+          <div>
+            Numbers can be too low. <AboutNodes />
+          </div>
+        )}
       </div>
     </>
   );

@@ -52,7 +52,7 @@ function Line({ matrix, change }: { matrix: Matrix; change: Change }) {
   const counts =
     of !== "range" && of !== "node" ? "requests" : isBytes(matrix.series) ? "bytes" : `stored ${matrix.series}`;
   const speed = (value: number, other: number) =>
-    value ? `${at_most && value < other ? "at most " : ""}${withUnit(value, `${counts}/s`)}` : "nothing";
+    value ? `${at_most && value < other ? "at most " : ""}${withUnit(value, `${change.unit ?? counts}/s`)}` : "nothing";
   const isLess = kind === "gone" || kind === "shrunk";
   return (
     <li>
