@@ -8,7 +8,8 @@ export type Subject =
   /** `key` is base64. */
   | { kind: "key"; key: string; name: string }
   | { kind: "pattern"; pattern: string; name: string }
-  | { kind: "ranges" | "command"; name: string }
+  | { kind: "ranges"; name: string }
+  | { kind: "command"; command: string }
   | { kind: "table"; table: string }
   | { kind: "node"; id: string }
   | { kind: "cluster" };

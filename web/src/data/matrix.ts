@@ -54,6 +54,10 @@ export interface NodeStatus {
 /** Nodes that failed. Duplicates don't count, because they are not asked. */
 export const failedNodes = (nodes: NodeStatus[]) => nodes.filter(({ ok, role }) => !ok && role !== "duplicate");
 
+/** Whether a node that failed did not answer at all. */
+export const isDown = ({ reason = "" }: NodeStatus) =>
+  ["refused", "connect", "deadline", "io", "dns", "breaker_open"].includes(reason);
+
 export interface Fanout {
   nodes: NodeStatus[];
   /** Ids of members of the cluster that the daemon does not ask, because it does not know their addresses. */

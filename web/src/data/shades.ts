@@ -17,11 +17,13 @@ export interface Unusual {
   columnEnd: number;
   /** The usual count per window of a row, by the daemon. */
   usual(row: number): number;
+  /** It has ended, and the page is about something else. */
+  isPale?: boolean;
 }
 
 /** Shades from 1 to before this are usual traffic, higher ones are unusual. 0 is no traffic. */
 export const FIRST_HOT = 128;
-/** The palest shade that is used for a finding. Paler ones are easily missed in a row of two pixels. */
+/** The palest shade of a finding that matters now. Paler ones are easily missed in a row of two pixels. */
 const FOUND_SHADE = 180;
 /** A hot spot that moves is in one of its rows at a time. The others have about their usual traffic, and stay grey. */
 const FACTOR = 2;
@@ -43,7 +45,8 @@ export function shadesOf({ codes, columns }: Matrix, found: Unusual[]): Uint16Ar
     for (const row of one.rows) {
       const limit = codeOf(limitOf(one, row));
       for (let cell = row * columns.length + one.column; cell < row * columns.length + one.columnEnd; cell++) {
-        if (codes[cell] >= limit) out[cell] = Math.min(FOUND_SHADE + (codes[cell] - limit) / CODES_PER_SHADE, 255);
+        if (codes[cell] < limit) continue;
+        out[cell] = one.isPale ? FIRST_HOT : Math.min(FOUND_SHADE + (codes[cell] - limit) / CODES_PER_SHADE, 255);
       }
     }
   }

@@ -47,7 +47,8 @@ const found = computed<Place[]>(() => {
       // Without a baseline, its rows share the usual rate of the finding.
       const share = unit.endsWith("/s") ? usual_rate / among.length : 0;
       const usual = (row: number) => (baselines?.[rows[row].id] ?? share) * seconds;
-      return [{ finding, rows: among, column: block.column, columnEnd: block.columnEnd, usual }];
+      const isPale = finding.until_unix_ms !== null && first?.until_unix_ms === null && first.severity === "warning";
+      return [{ finding, isPale, rows: among, column: block.column, columnEnd: block.columnEnd, usual }];
     });
 });
 
@@ -123,9 +124,9 @@ export const named = computed<Named[]>(() => {
   const recent = recentOf(current);
   const isRanges = current.by === "range";
   const out: Named[] = [];
-  for (const { column, columnEnd, finding, rows } of hot.value) {
+  for (const { column, columnEnd, finding, isPale, rows } of hot.value) {
     const isMany = rows.length > Math.max(shown.length * FEW_ROWS, 1);
-    if (WIDE.includes(finding.kind) || (isMany && current.by !== "pattern")) continue;
+    if (isPale || WIDE.includes(finding.kind) || (isMany && current.by !== "pattern")) continue;
     const isNow = columnEnd > latestColumn(current);
     const time =
       isNow && column < recent.to

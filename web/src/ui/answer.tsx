@@ -3,7 +3,7 @@
 import { useMemo } from "preact/hooks";
 import type { Finding, Findings } from "../data/findings";
 import { idOf } from "../data/findings";
-import { failedNodes, windowMs } from "../data/matrix";
+import { failedNodes, isDown as isUnreachable, windowMs } from "../data/matrix";
 import { recentOf } from "../data/stats";
 import { commands, measuredOn } from "../state/commands";
 import { lastSuccess } from "../state/config";
@@ -122,9 +122,6 @@ interface Absent {
   advice: string;
 }
 
-/** Why a node did not answer at all. */
-const DOWN = ["refused", "connect", "deadline", "io", "dns", "breaker_open"];
-
 function absentNodes(): Absent | null {
   if (!store.matrix.value || store.failure.value) return null;
   const { coverage, fanout } = store.matrix.value;
@@ -140,7 +137,7 @@ function absentNodes(): Absent | null {
     ? ` ${timeText({ since_unix_ms: last, until_unix_ms: null }, store.daemonTime.value, isUtc())}`
     : "";
   const haveFailed = failed.length > 0 && failed.length >= names.length;
-  const isDown = haveFailed && failed.every(({ reason = "" }) => DOWN.includes(reason));
+  const isDown = haveFailed && failed.every(isUnreachable);
   const who = names.length > 2 ? `${names.length} nodes` : names.join(" and ");
   const verb = isDown
     ? `${isOne ? "does" : "do"} not answer`
@@ -252,7 +249,7 @@ function What({ finding, generatedAt }: { finding: Finding; generatedAt: number 
       </h2>
       {effect && <p class="answer-effect">{withClock(effect, finding, isUtc())}</p>}
       <div class="answer-facts">
-        {now && (
+        {now && kind !== "node_down" && (
           <p>
             <strong>{now}</strong> {usual}{" "}
             {hasHistory.value && !store.saved.value && subject?.kind !== "node" && (

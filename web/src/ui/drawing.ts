@@ -36,7 +36,8 @@ const SLOW = ["slow", "slow_tail", "costly", "node_slow"];
 /** That of the command that the top of the page is about, or else of the slowest common one. */
 const latency = computed<Latency | null>(() => {
   const { kind = "", subject, until_unix_ms } = main.value ?? {};
-  const own = subject?.kind === "command" && commands.value?.commands.find(({ command }) => command === subject.name);
+  const own =
+    subject?.kind === "command" && commands.value?.commands.find(({ command }) => command === subject.command);
   const command = (own && newest(own.median_ms) !== null && own) || slowest.value[0];
   if (!command) return null;
   const times = commands.value?.column_unix_ms ?? [];
