@@ -33,7 +33,7 @@ struct Candidate<'a> {
 }
 
 impl Picture {
-    /// Chooses at most `limit` rows for these recorded ones, each with its sum. Hot keys can take half of the rows from the patterns.
+    /// Chooses at most `limit` rows for these recorded ones, each with its sum.
     pub(crate) fn new(recorded: &[(Arc<RowMeta>, u64)], limit: usize) -> Self {
         let (mut keys, mut patterns) = (BTreeMap::<_, Candidate<'_>>::new(), BTreeMap::<_, Candidate<'_>>::new());
         for (meta, requests) in recorded {
@@ -49,10 +49,8 @@ impl Picture {
             }
         }
         let room = limit.saturating_sub(1);
-        let keys = busiest(keys, room.saturating_sub(patterns.len()).max(room.div_ceil(2)), |key| Row::Hot {
-            key,
-            pattern: None,
-        });
+        let for_keys = rows_for_keys(keys.values(), patterns.values(), room);
+        let keys = busiest(keys, for_keys, |key| Row::Hot { key, pattern: None });
         for (meta, requests) in recorded {
             if let Row::Hot { key, pattern: Some(text) } = Row::of(meta)
                 && !keys.contains_key(key)
@@ -106,6 +104,24 @@ impl<'a> Candidate<'a> {
         self.requests = self.requests.saturating_add(requests);
         self.label = self.label.max(meta.label.as_deref());
     }
+}
+
+/// How many of `room` rows hot keys may have. A key that was hot for minutes has a small sum in a day, so a quarter is always theirs.
+/// Up to half, they take a row only from a pattern with fewer requests: when they always got half, a day with another hot key each hour
+/// left 10 of 24 busier patterns without a row.
+fn rows_for_keys<'a>(
+    keys: impl Iterator<Item = &'a Candidate<'a>>,
+    patterns: impl Iterator<Item = &'a Candidate<'a>>,
+    room: usize,
+) -> usize {
+    let rank = |one: &Candidate<'_>| Reverse((one.is_given, one.requests));
+    let (mut keys, mut patterns): (Vec<_>, Vec<_>) = (keys.map(rank).collect(), patterns.map(rank).collect());
+    keys.sort_unstable();
+    patterns.sort_unstable();
+    let sure = room.saturating_sub(patterns.len()).max(room.div_ceil(4));
+    let is_busier =
+        |nth: &usize| keys.get(*nth).zip(patterns.get(room - 1 - nth)).is_some_and(|(key, pattern)| key < pattern);
+    sure + (sure..room.div_ceil(2)).take_while(is_busier).count()
 }
 
 /// The rows of the first `limit` candidates: the given patterns, then those with the most requests.

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use fastrand::Rng;
 
-use super::{Learner, Picture, Sampled, glob::most_specific};
+use super::{Learner, Picture, Sampled, glob::most_specific, rows::Row};
 use crate::{elastickv::Kind, matrix::RowMeta};
 
 /// Templates of keys. Each word between `<` and `>` stands for a kind of ids.
@@ -102,6 +102,20 @@ fn each_kind_of_keys_and_each_hot_key_has_a_row_of_its_own() {
         let own: BTreeSet<_> = templates.iter().filter_map(&mut row_of).collect();
         println!("seed {seed}: {} of {}", own.len(), templates.len());
         assert!(own.len() * 10 >= templates.len() * 9, "seed {seed}: only {own:#?} of {rows:#?}");
+    }
+}
+
+#[test]
+fn hot_keys_take_more_than_a_quarter_of_the_rows_only_from_colder_patterns() {
+    let names: Vec<_> = (0..24).map(|nth| (format!("kind{nth}:*"), format!("kind0:{nth}"))).collect();
+    for (requests, expected) in [(10, 8), (1000, 15)] {
+        let rows = names.iter().flat_map(|(pattern, key)| {
+            [(Row::Learned(pattern), 100), (Row::Hot { key: key.as_bytes(), pattern: Some("kind0:*") }, requests)]
+        });
+        let recorded: Vec<_> = rows.map(|(row, requests)| (Arc::new(row.recorded(None)), requests)).collect();
+        let picture = Picture::new(&recorded, 30);
+        let shown: BTreeSet<_> = recorded.iter().map(|(meta, _)| &picture.row_of(meta).bucket_id).collect();
+        assert_eq!((shown.len(), shown.iter().filter(|id| id.starts_with("key:")).count()), (30, expected));
     }
 }
 
