@@ -298,6 +298,10 @@ impl Pair {
             }
         }
         let shift_ms = ((shift_ms.saturating_add(step_ms / 2)).div_euclid(step_ms)).max(1) * step_ms;
+        if let Some(last) = answers[0].table.ends.last().filter(|_| counted == Counted::Keys) {
+            // All columns of keys are compared. Those without a partner yet can already have what has changed.
+            answers[1].table = answers[1].table.only(i64::MIN..last - shift_ms + 1);
+        }
         let [now, before] = [&answers[0].table, &answers[1].table];
         let place = |(column, end): (usize, &i64)| Some((column, before.ends.binary_search(&(end - shift_ms)).ok()?));
         let mut both: Vec<(usize, usize)> = now.ends.iter().enumerate().filter_map(place).collect();
@@ -919,6 +923,17 @@ mod tests {
             summaries(changes),
             ["new (hash): 1,000 estimated requests/s, before at most 7.5 estimated requests/s"]
         );
+    }
+
+    #[test]
+    fn keys_are_not_compared_with_minutes_whose_partners_are_still_to_come() {
+        let folder = tempfile::tempdir().unwrap();
+        let history = History::open(folder.path(), None).unwrap();
+        for (time, count) in [((0, 1), 6000), ((0, 2), 600_000), ((1, 1), 6000)] {
+            add(&history, Counted::Keys, time, vec![(key("cart"), count)]);
+        }
+        let pair = compare(&history, Counted::Keys);
+        assert!(pair.is_known() && pair.changes_of_keys().is_empty());
     }
 
     /// The changes of patterns that have these rates, yesterday and today. A `key:` is a hot key.
