@@ -89,10 +89,10 @@ pub(crate) fn lines_with(
     let lasting =
         returning.iter().map(|one| &one.finding).filter(|one| one.until_unix_ms.is_none() && one.part_of.is_none());
     lines.extend(lasting.flat_map(|one| wrapped(Style::Plain, &one.summary, "·", width)));
-    // The hottest ranges must stay visible.
-    lines.truncate(height * 2 / 3);
-    lines.push((Style::Plain, String::new()));
+    // The hottest rows must stay visible. Two lines below them are usual, and patterns need more.
     let hints = hints(&look.matrix, about);
+    lines.truncate((height * 2 / 3).saturating_sub(hints.len().saturating_sub(2)));
+    lines.push((Style::Plain, String::new()));
     lines.extend(ranges(look, about, width, height.saturating_sub(lines.len() + 1 + hints.len())));
     lines.truncate(height.saturating_sub(hints.len()));
     lines.extend(hints.into_iter().map(|hint| (Style::Hint, hint)));
