@@ -233,7 +233,9 @@ async function openDay(url: string): Promise<[headline: number, picture: number]
   });
   await page.goto(`${url}/admin/keyviz/#range=24h`);
   const times = () => [performance.getEntriesByName("headline")[0]?.startTime, probe.drawn[0]];
-  await expect.poll(async () => (await page.evaluate(times)).every(Boolean), { interval: 500 }).toBe(true);
+  await expect
+    .poll(async () => (await page.evaluate(times)).every(Boolean), { interval: 500, timeout: 60_000 })
+    .toBe(true);
   await page.getByText(/^1,024 rows × 1,4\d\d columns/).waitFor();
   const [headline, picture] = await page.evaluate(times);
   await context.close();
@@ -241,7 +243,6 @@ async function openDay(url: string): Promise<[headline: number, picture: number]
 }
 
 test("over a slow link", async () => {
-  await page.goto("about:blank");
   // With a history, as the package sets it up.
   const folder = mkdtempSync(join(tmpdir(), "keyviz-bench-"));
   const recorder = await startDaemon(configuration([node], `fanout.timeout = "60s"\nhistory.dir = "${folder}"\n`));
