@@ -235,7 +235,7 @@ impl Fields for Reader<'_> {
     fn name(&mut self, path: &Path) {
         match path {
             [field, table] if field == b"RequestItems" && self.found.service == Service::DynamoDb => {
-                self.offer_table(table)
+                self.offer_table(table);
             }
             [field, _] if field == b"Key" => self.found.key.0 = self.found.key.0.saturating_add(1),
             _ => {}

@@ -152,7 +152,7 @@ impl Arguments {
                 self.keys = Keys::Between(next, next + (self.count - next) / 2);
             }
             Keys::Streams(from) if from <= self.position => {
-                self.request.blocks |= argument.eq_ignore_ascii_case(b"BLOCK")
+                self.request.blocks |= argument.eq_ignore_ascii_case(b"BLOCK");
             }
             _ => {}
         }

@@ -198,17 +198,17 @@ impl Conversation {
         if side == Side::Server {
             return self.lose_of_replies(lost, time, ledger);
         }
-        let loss = match &mut self.requests {
+        let outcome = match &mut self.requests {
             Requests::Foreign => return,
             Requests::Lost | Requests::Undecided(_) => Loss::Lost(None),
             Requests::Redis(reader) => reader.lose(lost, ledger.wanted()),
             Requests::Http(reader) => reader.lose(lost, ledger.wanted()),
         };
         ledger.client_has_sent(lost);
-        if matches!(loss, Loss::Lost(_)) {
+        if matches!(outcome, Loss::Lost(_)) {
             self.requests = Requests::Lost;
         }
-        let (Loss::Skipped(request) | Loss::Lost(request)) = loss;
+        let (Loss::Skipped(request) | Loss::Lost(request)) = outcome;
         if let Some(request) = request {
             self.begin(request, time, ledger);
         }
@@ -262,10 +262,10 @@ impl Conversation {
     fn read_requests(&mut self, mut data: &[u8], time: Duration, ledger: &mut Ledger) -> Result<(), Invalid> {
         match (&self.requests, &self.replies) {
             (Requests::Redis(_), Replies::Lost | Replies::Http(_)) => {
-                self.replies = Replies::Redis(redis::Replies::default())
+                self.replies = Replies::Redis(redis::Replies::default());
             }
             (Requests::Http(_), Replies::Lost | Replies::Redis(_)) => {
-                self.replies = Replies::Http(http::Replies::default())
+                self.replies = Replies::Http(http::Replies::default());
             }
             _ => {}
         }
@@ -307,16 +307,16 @@ impl Conversation {
 
     fn lose_of_replies(&mut self, lost: u64, time: Duration, ledger: &mut Ledger) {
         self.is_clients_turn = true;
-        let loss = match &mut self.replies {
+        let outcome = match &mut self.replies {
             Replies::Lost => Loss::Lost(None),
             Replies::Redis(reader) => reader.lose(lost),
             Replies::Http(reader) => reader.lose(lost),
         };
-        let (Loss::Skipped(reply) | Loss::Lost(reply)) = loss;
+        let (Loss::Skipped(reply) | Loss::Lost(reply)) = outcome;
         if let Some(reply) = reply {
             self.answer(reply, time, ledger);
         }
-        if matches!(loss, Loss::Lost(_)) {
+        if matches!(outcome, Loss::Lost(_)) {
             self.lose_replies(ledger);
         }
     }

@@ -98,6 +98,11 @@ impl Counts {
     }
 }
 
+/// Everyday traffic is spread over many keys, so a pattern needs more load than one key to come first. With the full weight, the
+/// cache of an ordinary application hid one of three hot keys. Tried on 13 incidents with BullMQ, ioredis, redis-py and boto3, where
+/// all weights from a quarter to a half put the cause first.
+const PATTERN_WEIGHT: f64 = 1.0 / 3.0;
+
 /// Which rows come first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 pub(crate) enum Sort {
@@ -111,9 +116,9 @@ pub(crate) enum Sort {
 
 impl Sort {
     pub(super) fn apply(self, rows: &mut [Row], total: &Counts) {
-        rows.sort_by_cached_key(|Row { counts, .. }| {
+        rows.sort_by_cached_key(|Row { counts, is_pattern, .. }| {
             // The bits of positive numbers have the order of the numbers.
-            let load = counts.load(total).to_bits();
+            let load = (counts.load(total) * if *is_pattern { PATTERN_WEIGHT } else { 1.0 }).to_bits();
             let first = match self {
                 Self::Load => load,
                 Self::Wait => counts.wait_seconds.to_bits(),

@@ -120,7 +120,9 @@ impl Tally {
         let mut are_hot = Vec::new();
         for same_key in all.chunk_by(|(one, _), (next, _)| one.key == next.key) {
             let mut counts = Counts::default();
-            same_key.iter().for_each(|(_, sum)| counts.add(&sum.counts));
+            for (_, sum) in same_key {
+                counts.add(&sum.counts);
+            }
             let is_hot = counts.shares(&self.total).iter().any(|share| *share >= OWN_ROW);
             are_hot.resize(are_hot.len() + same_key.len(), is_hot);
         }

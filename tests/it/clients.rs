@@ -257,7 +257,9 @@ fn the_way_of_capturing_does_not_change_the_counts() {
     let twice: Vec<_> = packets.iter().flat_map(|packet| [packet.clone(), packet.clone()]).collect();
     assert_eq!(counts(&plain_pcap(&twice)), expected, "a bridge");
     let mut offloaded = packets.clone();
-    offloaded.iter_mut().for_each(|packet| packet.bytes[2..4].fill(0));
+    for packet in &mut offloaded {
+        packet.bytes[2..4].fill(0);
+    }
     assert_eq!(counts(&plain_pcap(&offloaded)), expected, "no IP length");
     let one_way: Vec<_> = packets.into_iter().filter(|packet| packet.bytes[15] == 5).collect();
     assert_eq!(counts(&plain_pcap(&one_way)), ["GET 5 100 0", "SET 5 15220 0"]);
@@ -314,6 +316,15 @@ fn rare_keys_become_patterns_and_those_with_much_of_anything_keep_their_rows() {
     let expected =
         ["DEL user:3 1", "GET 0xff01 20", "GET 0xff02 20", "GET user:* 199", "GET user:7 21", "GET user:900 1"];
     assert_eq!(traffic.rows(), expected);
+}
+
+#[test]
+fn one_hot_key_comes_before_a_somewhat_busier_pattern() {
+    let mut traffic = Traffic::new();
+    for number in 0..100 {
+        traffic.call(0, redis(&if number < 30 { "GET hot".into() } else { format!("GET user:{number}") }), ":1\r\n");
+    }
+    assert_eq!(traffic.result(None)["rows"][0]["key"], "hot");
 }
 
 #[test]

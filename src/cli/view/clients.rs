@@ -73,7 +73,7 @@ impl View<'_> {
 
     fn sentence(&self, row: &Row) -> String {
         let who = match (&row.node, row.client) {
-            (Some(node), _) => format!("Node {node} passes on"),
+            (Some(node), _) => format!("Node {node}, or an application on its host, sends"),
             (None, Some(client)) => format!("{client} sends"),
             (None, None) => "Many clients send".to_owned(),
         };
@@ -158,12 +158,12 @@ impl View<'_> {
             let (node, address) = (row.node.as_ref()?, row.client?.to_string());
             Some(if *node == address { address } else { format!("{node} ({address})") })
         };
-        let nodes: Vec<_> = rows.iter().filter_map(name).collect::<BTreeSet<_>>().into_iter().collect();
-        if !nodes.is_empty() {
+        let followers: Vec<_> = rows.iter().filter_map(name).collect::<BTreeSet<_>>().into_iter().collect();
+        if !followers.is_empty() {
             notes.push(format!(
                 "(node): a follower passes on the Redis requests of its clients without naming them. To see them, run this \
                  command on {}.",
-                listed(&nodes)
+                listed(&followers)
             ));
         }
         if rows.iter().any(|row| row.counts.blocked_seconds > 0.0 && row.counts.wait_seconds == 0.0) {
