@@ -120,10 +120,9 @@ pub(super) fn watch(mut options: Options, time: Duration) -> Result<Report> {
     })?;
     let too_early = || failed(format!("tcpdump has ended too early: {}", in_one_line(&said)));
     report.unread.dropped_packets = dropped_packets(&said).filter(|_| !has_ended).ok_or_else(too_early)?;
-    // After Ctrl-C, the last block is missing, so only the packets tell how much was seen.
-    if is_complete || report.requests == 0 {
-        report.seconds = watched.as_secs_f64();
-    }
+    // After Ctrl-C, the last block is missing. The packets tell how much of that time was seen.
+    let surely_seen = if is_complete { watched } else { watched.saturating_sub(LAST_BLOCK) };
+    report.seconds = report.seconds.max(surely_seen.as_secs_f64()).min(watched.as_secs_f64());
     Ok(report)
 }
 

@@ -199,7 +199,11 @@ impl View<'_> {
             ),
         ];
         let parts: Vec<_> = parts.into_iter().filter(|(is_there, _)| *is_there).map(|(_, part)| part).collect();
-        (!parts.is_empty()).then(|| format!("Not read: {}. The counts can be too low.", parts.join("; ")))
+        // A capture of a busy node always begins and ends inside of a few requests.
+        let is_little = missing_bytes.saturating_add(unrecognized_bytes) < self.report.matching.bytes() / 100
+            && (damaged_file, dropped_packets, undecoded_packets) == (false, 0, 0);
+        let effect = if is_little { "That is less than 1% of the bytes." } else { "The counts can be too low." };
+        (!parts.is_empty()).then(|| format!("Not read: {}. {effect}", parts.join("; ")))
     }
 }
 
