@@ -141,6 +141,8 @@ impl SmallDisk {
 
     fn remount(&self, options: &str) {
         let mut mount = Command::new("mount");
+        // The listed options have the user's id, which means nothing in this namespace.
+        mount.args(["--options-mode", "ignore"]);
         assert!(mount.args(["-o", &format!("remount,{options}")]).arg(self.0.path()).status().unwrap().success());
     }
 }
