@@ -23,8 +23,8 @@ use crate::{
     incident::{self, Incident},
     matrix::{MAX_ROWS, Series},
     query::{
-        CELL_PATH, COMMANDS_PATH, FINDINGS_PATH, FindingsQuery, SIGNALS_PATH, commands_answer, recorded_keys,
-        recorded_patterns,
+        Assessment, CELL_PATH, COMMANDS_PATH, FINDINGS_PATH, FindingsQuery, SIGNALS_PATH, commands_answer,
+        recorded_keys, recorded_patterns,
     },
     questions::{CLUSTER_PATH, Cluster, HOT_KEYS_PATH, MATRIX_PATH, MatrixQuery, selected_nodes},
     replication::NOTES_PATH,
@@ -54,7 +54,7 @@ pub(super) async fn export(access: Access, text: String) -> Result<Response, Api
     let mut about = FindingsQuery { series: None, ..FindingsQuery::parse(&text)? };
     // With an end, what happened until now is known also if no node answers.
     about.to_unix_ms = about.to_unix_ms.or_else(|| Some(Timestamp::now().as_millisecond()));
-    let findings = find(&access, about).await.ok();
+    let findings = find(&access, about).await.ok().map(Assessment::without_baselines);
     let notes = notes(&access, about).await.ok();
     let (mut commands, mut signals, mut keys, mut patterns) = (None, None, None, None);
     if let Some(history) = history {

@@ -18,7 +18,7 @@ use crate::{
     node_metrics::Counters,
     nodes::{Answers, AskedFor, Caller, Context, Failure, Question, Snapshot},
     query::{
-        AboutKeys, CellQuery, FindingsAnswer, FindingsQuery, NoCell, cluster_cell, cluster_findings, commands_answer,
+        AboutKeys, Assessment, CellQuery, FindingsQuery, NoCell, cluster_cell, cluster_findings, commands_answer,
         recorded_hot_keys, recorded_keys, recorded_patterns, recorded_signals,
     },
     questions::{
@@ -152,15 +152,21 @@ pub(super) async fn findings(access: Access, query: String) -> Result<Response, 
         let latest = access.latest_findings().await?.ok_or_else(|| ApiError::not_found("there are no findings yet"))?;
         return Ok(serialized(&*latest));
     }
-    Ok(serialized(&find(&access, FindingsQuery::parse(&query)?).await?))
+    let has_baselines = match crate::matrix::first(&query, "baselines").as_deref() {
+        None | Some("false") => false,
+        Some("true") => true,
+        Some(_) => return Err(crate::matrix::InvalidQuery("baselines must be true or false".to_owned()).into()),
+    };
+    let answer = find(&access, FindingsQuery::parse(&query)?).await?;
+    Ok(serialized(&if has_baselines { answer } else { answer.without_baselines() }))
 }
 
 /// Only those who may see user keys get them.
-pub(super) async fn find(access: &Access, query: FindingsQuery) -> Result<FindingsAnswer, ApiError> {
+pub(super) async fn find(access: &Access, query: FindingsQuery) -> Result<Assessment, ApiError> {
     let history = access.history().await?;
     let may_see_keys = history.is_some() && access.history_with_keys().await.is_ok();
     let context = context(access).await?;
-    let findings = cluster_findings(&context, history.as_ref(), query, may_see_keys).await;
+    let findings = cluster_findings(&context, (history.as_ref(), access.earlier_days()), query, may_see_keys).await;
     findings.map_err(|none| ApiError::from(&none))
 }
 

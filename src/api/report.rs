@@ -34,7 +34,7 @@ pub(super) async fn report(access: Access, text: String) -> Result<Response, Api
         // What lasted until the end of the search can have lasted longer.
         let is_whole = search.to_unix_ms.is_none_or(|to| finding.until_unix_ms.is_some_and(|until| until < to));
         if let Some(to) = search.to_unix_ms {
-            for other in &mut findings.unusual.findings {
+            for other in &mut findings.findings {
                 other.until_unix_ms = other.until_unix_ms.filter(|until| *until < to);
             }
         }

@@ -29,10 +29,10 @@ use super::{
 use crate::{
     config::{AuthMode, Opened, open_alone},
     daemon::control::Command,
-    findings::Finding,
+    findings::Found,
     matrix::Series,
     nodes::{Caller, Context, Credentials, FanoutBlock, NodeReport, Nodes, Reason, Warning},
-    query::{Coverage, FINDINGS_PATH, FindingsAnswer},
+    query::{Assessment, Coverage, FINDINGS_PATH},
     questions::{CLUSTER_PATH, ClusterMatrix, MATRIX_PATH, MatrixQuery, NoMatrix, NodeQuery, cluster_matrix},
     session::Role,
     text::escape,
@@ -158,8 +158,8 @@ fn print_findings(args: &FindingsArgs, config: Option<&Path>) -> Result {
     let (from_unix_ms, to_unix_ms) = time::range(args.from, args.to, now)?;
     let body = client.get_ok(FINDINGS_PATH, &time::query((from_unix_ms, to_unix_ms)))?;
     let answer = read_findings(&body)?;
-    let may_lack_data = answer.unusual.step_ms.is_none() || from_unix_ms.or(to_unix_ms).is_some();
-    if answer.unusual.findings.is_empty() && may_lack_data && !args.json {
+    let may_lack_data = answer.step_ms.is_none() || from_unix_ms.or(to_unix_ms).is_some();
+    if answer.findings.is_empty() && may_lack_data && !args.json {
         check_data(&client, (from_unix_ms, to_unix_ms))?;
     }
     let mut out = BufWriter::new(io::stdout().lock());
@@ -172,11 +172,11 @@ fn print_findings(args: &FindingsArgs, config: Option<&Path>) -> Result {
         let nodes =
             nodes_in(&client, (from_unix_ms, to_unix_ms)).map(|text| text::wrap(&text, options.width).join("\n"));
         nodes.iter().filter(|_| is_terminal).try_for_each(|nodes| writeln!(out, "{nodes}\n"))?;
-        view::findings::render_with(&answer, &options, &mut out)?;
+        view::findings::render_all(&answer, &options, &mut out)?;
         nodes.iter().filter(|_| !is_terminal).try_for_each(|nodes| writeln!(out, "\n{nodes}"))?;
     }
     out.flush()?;
-    Ok(if answer.unusual.findings.iter().any(Finding::is_urgent) { FAILED } else { 0 })
+    Ok(if answer.findings.iter().any(Found::is_urgent) { FAILED } else { 0 })
 }
 
 /// How many nodes are in the counts of this time, and which are missing, in sentences. `None` if the daemon does not tell.
@@ -198,7 +198,7 @@ pub(super) fn check_data(client: &Client, (from_unix_ms, to_unix_ms): (Option<i6
     Ok(())
 }
 
-pub(super) fn read_findings(body: &[u8]) -> Result<FindingsAnswer> {
+pub(super) fn read_findings(body: &[u8]) -> Result<Assessment> {
     serde_json::from_slice(body)
         .map_err(|error| failed(format!("the daemon's answer is not a list of findings: {error}")))
 }

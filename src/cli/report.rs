@@ -20,7 +20,7 @@ use super::{
     view::text::moment,
 };
 use crate::{
-    findings::{Finding, Severity, brief},
+    findings::{Found, Severity, brief},
     matrix::first,
     query::FINDINGS_PATH,
     report::REPORT_PATH,
@@ -75,11 +75,11 @@ fn choose(args: &ReportArgs, client: &Client) -> Result<String> {
     let at = args.at.map(|at| at.unix_ms(Timestamp::now()));
     let query = at.map_or_else(String::new, |at| format!("from_unix_ms={at}&to_unix_ms={}", at + 1));
     let answer = read_findings(&client.get_ok(FINDINGS_PATH, &query)?)?;
-    let all: Vec<&Finding> = answer.unusual.incidents().collect();
+    let all: Vec<&Found> = answer.incidents().collect();
     let mut warnings = all.iter().filter(|finding| finding.severity == Severity::Warning);
     // What began last before the given time is what somebody means.
     let newest = if at.is_some() { warnings.max_by_key(|finding| finding.since_unix_ms) } else { warnings.next() };
-    let line = |finding: &&&Finding| {
+    let line = |finding: &&&Found| {
         format!(
             "  {}  {}\n    keyviz-fanout report {}",
             moment(finding.since_unix_ms),
@@ -87,8 +87,12 @@ fn choose(args: &ReportArgs, client: &Client) -> Result<String> {
             finding.id()
         )
     };
-    let others: Vec<_> =
-        all.iter().filter(|other| Some(other) != newest.as_ref()).take(10).map(|other| line(&other)).collect();
+    let others: Vec<_> = all
+        .iter()
+        .filter(|other| newest.is_none_or(|newest| !std::ptr::eq(**other, *newest)))
+        .take(10)
+        .map(|other| line(&other))
+        .collect();
     let others = others.join("\n");
     match newest {
         Some(newest) => {

@@ -35,7 +35,7 @@ use super::{
 };
 use crate::{
     matrix::Series,
-    query::{COMMANDS_PATH, CommandsAnswer, FINDINGS_PATH, FindingsAnswer},
+    query::{COMMANDS_PATH, CommandsAnswer, FINDINGS_PATH},
     questions::MATRIX_PATH,
     session::Role,
 };
@@ -130,16 +130,13 @@ fn look(client: &Client, wanted: Wanted) -> Result<(Look, Extras)> {
     let from = Timestamp::now().as_millisecond() - SHOWN_MS;
     let (matrix, about) = matrix(client, wanted, &format!("from_unix_ms={from}"))?;
     let answer = read_findings(&client.get_ok(FINDINGS_PATH, "")?)?;
-    let FindingsAnswer { unusual: findings, returning, restarts, .. } = answer;
     // Not every daemon knows this.
     let commands = client.get(COMMANDS_PATH, &format!("from_unix_ms={from}")).map(|(_, body)| body).unwrap_or_default();
     let commands = serde_json::from_slice::<CommandsAnswer>(&commands).ok();
     let times = commands.iter().flat_map(CommandsAnswer::slowest).map(|(name, ms)| (name.to_owned(), ms)).collect();
     let times_of = commands.as_ref().and_then(CommandsAnswer::only_of);
-    Ok((
-        Look { findings, leaders: leaders(client, &matrix), matrix },
-        Extras { times, times_of, returning, restarts, about },
-    ))
+    let look = Look { findings: answer.released(), leaders: leaders(client, &matrix), matrix };
+    Ok((look, Extras { times, times_of, assessment: Some(answer), about }))
 }
 
 fn next(series: Series) -> Series {

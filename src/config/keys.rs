@@ -8,8 +8,8 @@ use toml::de::DeValue;
 use super::{
     AuthMode, Config, Dedupe, Loaded, NodeSource, Record,
     kind::{
-        ADMIN_URL, COUNT, FILE, FILTER, FLAG, HOSTS, LISTEN, METRICS_URL, NAME, NODE_URL, PATTERNS, PEERS, PUBLIC_URL,
-        RAFT, SOCKET, STEP, ValueError, choice, duration, size,
+        ADMIN_URL, COUNT, FILE, FILTER, FLAG, HOSTS, LIMITS, LISTEN, METRICS_URL, NAME, NODE_URL, PATTERNS, PEERS,
+        PUBLIC_URL, RAFT, SOCKET, STEP, ValueError, choice, duration, size,
     },
 };
 
@@ -224,6 +224,12 @@ keys! {
     "history.record" in additions.record: choice::<Record>("\"always\" or \"auto\""), Live,
         "`\"auto\"`: if the daemons of a cluster reach each other (`server.listen`), two of them record for all, and the others \
          ask them. `\"always\"`: this daemon records in any case.";
+    "findings.ignore" in additions.ignored: PATTERNS, Live,
+        "Keys and key patterns whose traffic is never a finding, such as `[\"import:*\", \"dynamodb://events/*\"]`. Slow \
+         requests and errors are still reported.";
+    "findings.limits" in additions.limits: LIMITS, Live,
+        "Keys and key patterns with a limit of their own, in write requests per second, such as `[\"job:*=500\"]`. They are a \
+         warning from this rate on, whatever is usual, and never below it.";
     "auth.mode" in config.auth.mode: choice::<AuthMode>("\"forward\", \"mint\" or \"none\""), Live,
         "Who may read. `\"forward\"`: the nodes decide; they get the caller's session. `\"mint\"`: the daemon checks \
          the session itself. For the nodes, it makes its own read-only session, valid for a minute. No user's cookie \

@@ -227,6 +227,23 @@ pub(super) const PATTERNS: Kind<Vec<String>> = Kind {
     show: |patterns| json!(patterns),
 };
 
+pub(super) const LIMITS: Kind<Vec<super::Limit>> = Kind {
+    word: "a list of key patterns with rates",
+    bounds: AT_MOST,
+    read: Read::Value(|kind, value| list(kind, value, parse_limit, "[\"job:*=500\", \"stats:today=50\"]")),
+    show: |limits| limits.iter().map(|limit| format!("{}={}", limit.pattern, limit.rate)).collect(),
+};
+
+fn parse_limit(text: &str) -> Result<super::Limit, String> {
+    let rate = |rate: &str| rate.trim_end_matches("/s").parse().ok().filter(|rate| *rate > 0);
+    match text.rsplit_once('=').and_then(|(pattern, text)| Some((pattern, rate(text)?))) {
+        Some((pattern, rate)) => Ok(super::Limit { pattern: parse_pattern(pattern)?, rate }),
+        None => {
+            Err(format!("{} does not end with `=` and whole requests per second, as in \"job:*=500\"", quote(text)))
+        }
+    }
+}
+
 /// Most bytes of a key pattern. It is the name of a row.
 const PATTERN_MAX: usize = 256;
 

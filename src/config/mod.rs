@@ -90,6 +90,18 @@ pub(crate) struct Additions {
     pub(crate) record: Record,
     /// `history.patterns`: key patterns that are used instead of learned ones.
     pub(crate) patterns: Vec<String>,
+    /// `findings.ignore`: key patterns whose traffic is no finding.
+    pub(crate) ignored: Vec<String>,
+    /// `findings.limits`: key patterns with a threshold of their own.
+    pub(crate) limits: Vec<Limit>,
+}
+
+/// From which rate on a key pattern is a warning.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Limit {
+    pub(crate) pattern: String,
+    /// Write requests per second.
+    pub(crate) rate: u64,
 }
 
 /// Whether a daemon records.

@@ -26,10 +26,22 @@ fn the_keys_are_grouped_by_table_and_unique() {
     let tables: Vec<_> = keys::tables().map(|(table, _)| table).collect();
     assert_eq!(
         tables,
-        ["server", "local", "fanout", "membership", "node_metrics", "merge", "history", "auth", "tls", "log"]
+        [
+            "server",
+            "local",
+            "fanout",
+            "membership",
+            "node_metrics",
+            "merge",
+            "history",
+            "findings",
+            "auth",
+            "tls",
+            "log"
+        ]
     );
     let names: std::collections::BTreeSet<_> = KEYS.iter().map(|key| key.name).collect();
-    assert_eq!(names.len(), 36);
+    assert_eq!(names.len(), 38);
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::{
     elastickv::Metrics,
     history::History,
     nodes::{AskedFor, Caller, Context, Credentials, Guard, Node, Snapshot},
-    query::FindingsAnswer,
+    query::{Assessment, EarlierDays},
     questions::{HotKeysQuery, MatrixQuery, NodeQuery, OwnHotKeys, OwnMatrix},
     replication::{NOTES_PATH, Sent},
     session::Role,
@@ -211,8 +211,13 @@ impl Access {
         let _late = timeout(within, self.service.recorder.share_notes(&self.active.own())).await;
     }
 
+    /// What findings know about the days of the history. It can only be used with the history itself.
+    pub(crate) fn earlier_days(&self) -> &EarlierDays {
+        &self.service.recorder.earlier
+    }
+
     /// What was unusual a minute ago, for another daemon: to look for it again costs much.
-    pub(crate) async fn latest_findings(&self) -> Result<Option<Arc<FindingsAnswer>>, Denied> {
+    pub(crate) async fn latest_findings(&self) -> Result<Option<Arc<Assessment>>, Denied> {
         self.history_with_keys().await?;
         Ok(self.service.recorder.recent_findings())
     }

@@ -26,7 +26,7 @@ use crate::{
     matrix::Series,
     metrics::{Current, Format, Naming},
     nodes::{Context, Failure, FoundIn, LastError, MemberSource, Node, Position, Reach, Reason, Role},
-    query::Findings,
+    query::Assessment,
     questions::{KEYVIZ_DISABLED, check_node, lacks_labels},
     recorder::{Recording, SourceState},
 };
@@ -77,8 +77,8 @@ pub(crate) struct Traffic {
     pub(crate) has_writes: bool,
 }
 
-impl From<&Findings> for Traffic {
-    fn from(findings: &Findings) -> Self {
+impl From<&Assessment> for Traffic {
+    fn from(findings: &Assessment) -> Self {
         let writes = findings.hottest.iter().find(|hottest| hottest.series == Series::Writes);
         Self {
             warnings: findings.incidents().filter(|finding| finding.is_urgent()).count(),
@@ -210,7 +210,7 @@ impl Status {
             draining: service.is_draining(),
             local,
             unlisted: snapshot.unlisted(),
-            traffic: found.map(|found| Traffic::from(&found.unusual)),
+            traffic: found.map(|found| Traffic::from(&*found)),
             sources,
             hints,
             other_hosts: Vec::new(),

@@ -59,11 +59,13 @@ impl FromStr for Command {
     }
 }
 
-/// Redis commands that a follower answers itself. It passes all others on to the leader: also scripts, and `MULTI` to `EXEC`.
-const ANSWERED_BY_ANY_NODE: [&str; 14] = [
+/// Redis commands that a follower answers itself. It passes all others on to the leader, also `MULTI` to `EXEC`. Scripts fail there.
+const ANSWERED_BY_ANY_NODE: [&str; 16] = [
     "CLIENT",
     "COMMAND",
     "DISCARD",
+    "EVAL",
+    "EVALSHA",
     "HELLO",
     "INFO",
     "PING",
@@ -100,6 +102,16 @@ const OTHER_WRITES: &[&str] = &["DEL", "EXPIRE", "PEXPIRE", "PFADD", "RENAME"];
 /// Whether this command only reads.
 pub(crate) fn is_read(command: &str) -> bool {
     READS.split(' ').any(|read| read == command)
+}
+
+/// The same, also if it can wait for them: a client that polls a stream in a loop is a load.
+pub(crate) fn reads_data(command: &str) -> bool {
+    is_read(command) || command == "XREAD"
+}
+
+/// Whether this command runs a Lua script.
+pub(crate) fn is_script(command: &str) -> bool {
+    ["EVAL", "EVALSHA"].contains(&command)
 }
 
 /// Whether clients wait for this command. Others wait for data (`XREAD`), or only open a connection (`HELLO`).

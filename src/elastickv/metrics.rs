@@ -4,7 +4,7 @@
 use std::{collections::HashMap, fmt, str::FromStr};
 
 use super::{
-    commands::{Protocol, is_read},
+    commands::{Protocol, reads_data},
     exposition::{self, Lines, Sample},
     health::Health,
 };
@@ -52,7 +52,7 @@ impl Requests {
 
     /// Whether these are successful reads. Clients that get an error try again, so failed ones are not more reads.
     pub(crate) fn are_reads(&self) -> bool {
-        is_read(&self.command) && self.outcome == Outcome::Done
+        reads_data(&self.command) && self.outcome == Outcome::Done
     }
 
     /// Whether these are successful reads with this command or of this table, as a finding about hot reads names it.

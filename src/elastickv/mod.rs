@@ -20,14 +20,16 @@ mod name;
 mod stored;
 mod totals;
 
-pub(crate) use commands::{Command, Protocol, is_batch, is_passed_on, is_read, is_request, waits_for_data, writes};
+pub(crate) use commands::{
+    Command, Protocol, is_passed_on, is_read, is_request, is_script, reads_data, waits_for_data,
+};
 pub(crate) use estimate::{Estimate, estimate};
 pub(crate) use health::{Counter, Groups, Health, RaftGroup};
 pub(crate) use load::Load;
 pub(crate) use metrics::{Metrics, MetricsReader, Outcome, REDIS_DURATIONS, RaftPort, Requests, Scope};
 pub(crate) use name::{
-    EMPTY, Kind, PATTERN_ROW, Place, RAW_KEYS, REDIS, REST_ROW, container, group_name, is_group, may_be_redis, name,
-    parse_group, parse_name, protocol, range_name, unwrapped,
+    EMPTY, Kind, PATTERN_ROW, Place, RAW_KEYS, REDIS, REST_ROW, container, group_name, group_pattern, is_group,
+    may_be_redis, name, parse_group, parse_name, pattern_name, protocol, range_name, shown, unwrapped,
 };
 pub(crate) use stored::decode;
 pub(crate) use totals::Totals;

@@ -59,7 +59,7 @@ pub(crate) const EMPTY: &str = "the empty key";
 ///
 /// `owner` is as in [`Stored::owner`](super::Stored::owner).
 pub(crate) fn name(owner: &[u8], kind: Option<Kind>) -> String {
-    let shown = text::key(&unwrapped(owner));
+    let shown = shown(owner);
     if owner.is_empty() {
         return EMPTY.to_owned();
     }
@@ -80,6 +80,14 @@ pub(crate) fn name(owner: &[u8], kind: Option<Kind>) -> String {
         }
         _ => shown,
     }
+}
+
+/// An owner as text. Of an item or an object with a binary key, the table or the bucket stays readable.
+pub(crate) fn shown(owner: &[u8]) -> String {
+    let (whole, container) = (text::key(&unwrapped(owner)), container(owner));
+    let start = container.as_deref().and_then(|pattern| pattern.strip_suffix('*')).filter(|_| whole.starts_with("0x"));
+    let parts = start.and_then(|start| Some((start, owner.strip_prefix(start.as_bytes())?)));
+    parts.map_or(whole, |(start, key)| format!("{start}{}", text::key(key)))
 }
 
 /// Java's serialization of a string begins with this. Two bytes with the length follow, and then the text.
@@ -114,7 +122,7 @@ pub(crate) const PATTERN_ROW: &str = "pattern:";
 pub(crate) const REST_ROW: &str = "other:keys";
 
 /// For example `cache:user:*`, `table orders`, `queue mail` or `s3://media/*`. It names no type: its keys can have several.
-fn pattern_name(pattern: &str) -> String {
+pub(crate) fn pattern_name(pattern: &str) -> String {
     let table = pattern
         .strip_suffix("/*")
         .filter(|table| table.strip_prefix("dynamodb://").is_some_and(|name| !name.contains('/')));
@@ -136,7 +144,12 @@ pub(crate) fn parse_name(name: &str) -> Vec<u8> {
         Some(format!("{table}#{index}{}{key}", if key.is_empty() { "" } else { "/" }))
     };
     if let Some(rest) = table(name).or_else(|| index(name)) {
-        return format!("dynamodb://{rest}").into();
+        let binary = rest.split_once('/').and_then(|(table, key)| Some((table, hexadecimal(key)?)));
+        // Text that begins with `0x` is a key of its own.
+        return match binary.filter(|(_, key)| str::from_utf8(key).map_or(true, |key| key.contains(text::is_unsafe))) {
+            Some((table, key)) => [format!("dynamodb://{table}/").as_bytes(), &key].concat(),
+            None => format!("dynamodb://{rest}").into(),
+        };
     }
     if let Some(queue) = name.strip_prefix("queue ") {
         return format!("sqs://{queue}").into();
@@ -146,10 +159,14 @@ pub(crate) fn parse_name(name: &str) -> Vec<u8> {
     }
     let kind = name.strip_suffix(')').and_then(|name| name.rsplit_once(" ("));
     let key = kind.filter(|(_, kind)| Kind::parse(kind).is_some()).map_or(name, |(key, _)| key);
+    hexadecimal(key).unwrap_or_else(|| key.into())
+}
+
+/// The bytes of `0x` and hexadecimal digits.
+fn hexadecimal(key: &str) -> Option<Vec<u8>> {
     let digits = key.strip_prefix("0x").filter(|digits| digits.is_ascii() && digits.len().is_multiple_of(2));
     let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
-    let bytes = digits.and_then(|digits| digits.as_bytes().chunks(2).map(byte).collect());
-    bytes.unwrap_or_else(|| key.into())
+    digits?.as_bytes().chunks(2).map(byte).collect()
 }
 
 /// The keys of other protocols than Redis begin with these.
@@ -164,13 +181,7 @@ pub(crate) fn is_group(prefix: &[u8]) -> bool {
 /// What all things have in common whose names begin with `prefix`, for example `keys that begin with user:07`, `table orders`
 /// or `S3 bucket media`. A name that is cut off in the middle is not shown to people.
 pub(crate) fn group_name(prefix: &[u8]) -> String {
-    let prefix = &*without_wrapper(prefix, |length, text| length >= text);
-    // Names can differ in the middle of a letter, or after a space.
-    let whole = match std::str::from_utf8(prefix) {
-        Err(error) if error.error_len().is_none() => &prefix[..error.valid_up_to()],
-        _ => prefix,
-    };
-    let shown = text::key(whole.trim_ascii_end());
+    let shown = shown_prefix(prefix);
     let rest = |scheme: &str| shown.strip_prefix(scheme).map(|rest| rest.split_once('/').unwrap_or(("", rest)));
     let begins = |whole: String, rest: &str| {
         if rest.is_empty() { whole } else { format!("{whole}, keys that begin with {rest}") }
@@ -184,6 +195,21 @@ pub(crate) fn group_name(prefix: &[u8]) -> String {
         _ if shown.starts_with("sqs://") => "SQS queues".to_owned(),
         _ => format!("keys that begin with {shown}"),
     }
+}
+
+fn shown_prefix(prefix: &[u8]) -> String {
+    let prefix = &*without_wrapper(prefix, |length, text| length >= text);
+    // Names can differ in the middle of a letter, or after a space.
+    let whole = match std::str::from_utf8(prefix) {
+        Err(error) if error.error_len().is_none() => &prefix[..error.valid_up_to()],
+        _ => prefix,
+    };
+    shown(whole.trim_ascii_end())
+}
+
+/// All keys that begin with `prefix`, as a pattern.
+pub(crate) fn group_pattern(prefix: &[u8]) -> String {
+    format!("{}*", shown_prefix(prefix))
 }
 
 /// Reads the name of a group as [`group_name`] writes it, and returns the prefix. `None` if it is the name of a single thing.

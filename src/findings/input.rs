@@ -2,12 +2,12 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use super::{attempts::Checks, finding::Finding};
+use super::earlier::Earlier;
 use crate::{
+    config::Limit,
     elastickv::RaftPort,
     matrix::Series,
     merge::{Merged, MergedRow},
-    node_metrics::Commands,
     nodes::Routes,
 };
 
@@ -104,12 +104,14 @@ pub(crate) struct Background {
     pub(crate) leads_since_unix_ms: BTreeMap<u64, i64>,
     /// The Raft ports of the members, as far as they are known. The first entry for a member counts.
     pub(crate) raft_ports: Vec<RaftPort>,
-    /// Findings about groups with different leaders, if the reads were searched. They explain what happens in the other series.
-    pub(crate) apart: Vec<Finding>,
-    /// The reads, if they were searched. They tell how many writes succeed.
-    pub(crate) checks: Option<Checks>,
-    /// How often clients used each command. `None` if nodes don't tell.
-    pub(crate) commands: Option<Arc<Commands>>,
+    /// How often nodes have written the recorded keys, with what they have repeated. `None` if that is not recorded.
+    pub(crate) key_writes: Option<Merged>,
+    /// The recorded key patterns.
+    pub(crate) patterns: Option<Merged>,
+    pub(crate) earlier: Earlier,
+    /// `findings.ignore` and `findings.limits`.
+    pub(crate) ignored: Vec<String>,
+    pub(crate) limits: Vec<Limit>,
     /// Findings about keys say only in which range the keys are. For callers who may not see keys, a cluster with a hot key would
     /// look well without these findings.
     pub(crate) hides_keys: bool,

@@ -9,10 +9,22 @@
 //!
 //! If it has been so for as long as there is data, or if the share was nearly as large before, it is `info`.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
-use super::{Cluster, Grid, Incident, Kind, MIN_WINDOWS, Severity, Traffic, count, median};
-use crate::merge::MergedRow;
+use super::{
+    Cluster, Severity, Traffic,
+    baseline::typical,
+    episode::{MIN_WINDOWS, State, Tracker},
+    found::{AnyKind, Found, Line},
+    grid::Grid,
+    numbers::{count, median},
+    timeline::Timeline,
+    watch::{Pair, Seen},
+};
+use crate::{matrix::Series, merge::MergedRow, signals::Subject};
 
 const MIN_NODES: usize = 3;
 /// The share of the writes that the node leads.
@@ -23,10 +35,6 @@ const END_SHARE: f32 = 0.75;
 const USUAL_SHARE: f32 = 0.65;
 /// The share of the writes that a single group needs to count.
 const MIN_GROUP_SHARE: f32 = 0.1;
-/// How many windows may be between the start of a hot range and its effect here.
-const NEAR: usize = 3;
-/// How many balanced windows in a row end it.
-const PATIENCE: usize = 3;
 
 /// The traffic and the leaders of all groups.
 pub(super) struct Groups<'a> {
@@ -48,14 +56,15 @@ pub(super) fn raft_group(row: &MergedRow) -> Option<u64> {
 }
 
 impl<'a> Groups<'a> {
-    pub(super) fn new(traffic: &Traffic<'_>, windows: usize, cluster: &'a Cluster) -> Self {
+    pub(super) fn new(traffic: &Traffic<'_>, timeline: &Timeline<'_>, cluster: &'a Cluster) -> Self {
+        let (windows, per_second) = (timeline.len(), timeline.seconds().recip());
         let mut by_id: BTreeMap<u64, Group> = BTreeMap::new();
         for row in traffic.rows {
             let Some(id) = raft_group(row) else { continue };
             let group = by_id.entry(id).or_default();
             group.counts.resize(windows, 0.0);
             group.terms.resize(windows, 0);
-            group.counts.iter_mut().zip(&row.values).for_each(|(sum, value)| *sum += count(*value));
+            group.counts.iter_mut().zip(&row.values).for_each(|(sum, value)| *sum += count(*value) * per_second);
             for (columns, term) in row.leader_terms.runs().filter(|(_, term)| *term != 0) {
                 for known in group.terms.iter_mut().take(columns.end).skip(columns.start) {
                     *known = term.max(*known);
@@ -90,6 +99,21 @@ impl<'a> Groups<'a> {
         group.leaders.get(&term).or(current).map(String::as_str)
     }
 
+    /// Adds to a finding the Raft group with most of the traffic of these rows, and its leader.
+    pub(super) fn add_leader<'r>(
+        &self,
+        found: &mut Found,
+        rows: impl Iterator<Item = &'r MergedRow>,
+        columns: &Range<usize>,
+    ) {
+        let mut sums: BTreeMap<u64, f32> = BTreeMap::new();
+        for (row, group) in rows.filter_map(|row| Some((row, raft_group(row)?))) {
+            *sums.entry(group).or_default() += row.values[columns.clone()].iter().copied().map(count).sum::<f32>();
+        }
+        found.raft_group_id = sums.into_iter().max_by(|a, b| a.1.total_cmp(&b.1)).map(|(group, _)| group);
+        found.leader = found.raft_group_id.and_then(|group| self.leader(group, columns.end - 1)).map(str::to_owned);
+    }
+
     /// The groups that each node led in this window.
     fn led(&self, column: usize) -> BTreeMap<&'a str, Vec<u64>> {
         let mut led: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
@@ -101,59 +125,55 @@ impl<'a> Groups<'a> {
         led
     }
 
-    /// The node that leads too much in this window, and its groups.
-    fn overloaded(&self, column: usize, needed: f32, least: f32) -> Option<(&'a str, Vec<u64>)> {
+    /// Whether a node that leads these groups leads too much in this window.
+    fn state(&self, led: &[u64], column: usize, least: f32) -> State {
         let total = self.sum(self.by_id.keys(), column);
-        if total < least {
-            return None;
+        let large = led.iter().filter(|id| self.sum([*id], column) >= MIN_GROUP_SHARE * total).count();
+        match self.sum(led, column) / total {
+            _ if total < least || large < 2 => State::Usual,
+            MIN_SHARE.. => State::Hot,
+            END_SHARE.. => State::Warm,
+            _ => State::Usual,
         }
-        let is_large = |id: &&u64| self.sum([*id], column) >= MIN_GROUP_SHARE * total;
-        let leads_too_much =
-            |ids: &Vec<u64>| ids.iter().filter(is_large).count() >= 2 && self.sum(ids, column) >= needed * total;
-        self.led(column).into_iter().find(|(_, ids)| leads_too_much(ids))
     }
 }
 
-/// Adds overloaded leaders to `incidents`, except those that these explain already.
-pub(super) fn find_overloaded(incidents: &mut Vec<Incident>, groups: &Groups<'_>, grid: &Grid<'_>) {
-    let windows = if groups.cluster.nodes < MIN_NODES { 0 } else { grid.timeline.len() };
-    let mut found: Vec<Incident> = Vec::new();
-    for column in 0..windows {
-        let continued = found.iter_mut().rfind(|skew| column <= skew.columns.end + PATIENCE);
-        let needed = if continued.is_some() { END_SHARE } else { MIN_SHARE };
-        let Some((leader, led)) = groups.overloaded(column, needed, grid.least) else { continue };
-        match continued.filter(|skew| skew.leader.as_deref() == Some(leader)) {
-            Some(skew) => skew.columns.end = column + 1,
-            None => found.push(Incident {
-                leader: Some(leader.to_owned()),
-                groups: led,
-                ..Incident::new(Kind::LeaderSkew, column..column + 1)
-            }),
+/// The nodes that lead too much.
+pub(super) fn find_overloaded(groups: &Groups<'_>, grid: &Grid<'_>, is_past: bool) -> Vec<Found> {
+    let (timeline, mut all) = (&grid.timeline, Vec::new());
+    let windows = if groups.cluster.nodes < MIN_NODES { 0 } else { timeline.len() };
+    let led: Vec<_> = (0..windows).map(|column| groups.led(column)).collect();
+    let whole: Vec<_> = (0..windows).map(|column| groups.sum(groups.by_id.keys(), column)).collect();
+    for node in led.iter().flat_map(BTreeMap::keys).collect::<BTreeSet<_>>() {
+        let of_node = |column: usize| led[column].get(node).map_or(&[][..], Vec::as_slice);
+        let states = (0..windows).map(|column| (column, groups.state(of_node(column), column, grid.least)));
+        for episode in Tracker::default().episodes(states, windows).into_iter().filter(|episode| episode.is_steady) {
+            let (start, subject) = (episode.columns.start, Subject::Node { id: (*node).to_owned() });
+            let (ids, before) = (of_node(start), timeline.before(start));
+            let values: Vec<_> = (0..windows).map(|column| groups.sum(ids, column)).collect();
+            let line = Line {
+                subject: &subject,
+                measure: grid.rule.measure,
+                timeline,
+                values: &values,
+                whole: Some(&whole),
+                is_past,
+            };
+            let baseline = Pair { value: typical(&values[before.clone()]), whole: 0.0 };
+            let mut found =
+                Found::of(AnyKind::LeaderSkew, Series::Writes, &line, &Seen { episode, baseline, since_unix_ms: None });
+            let share = |column: usize| groups.sum(of_node(column), column) / whole[column].max(f32::EPSILON);
+            if start < MIN_WINDOWS || median(before.map(share)) >= USUAL_SHARE {
+                (found.severity, found.usual_rate) = (Severity::Info, found.rate);
+            }
+            found.raft_group_id =
+                ids.iter().copied().max_by(|a, b| groups.sum([a], start).total_cmp(&groups.sum([b], start)));
+            (found.leader, found.name) = (Some((*node).to_owned()), "all keys".to_owned());
+            found.evidence.groups = ids.to_vec();
+            found.evidence.has_led_before =
+                ids.iter().all(|id| of_node(start.saturating_sub(MIN_WINDOWS)).contains(id));
+            all.push(found);
         }
     }
-    found.retain(|skew| skew.columns.len() >= MIN_WINDOWS && !is_explained(skew, incidents, groups));
-    for skew in &mut found {
-        skew.lasts = skew.columns.end + PATIENCE >= windows;
-        let before = || grid.timeline.before(skew.columns.start);
-        let share = |column: usize| {
-            let led = groups.led(column).remove(skew.leader.as_deref().unwrap_or_default()).unwrap_or_default();
-            groups.sum(&led, column) / groups.sum(groups.by_id.keys(), column).max(1.0)
-        };
-        if skew.columns.start < MIN_WINDOWS || median(before().map(share)) >= USUAL_SHARE {
-            skew.severity = Severity::Info;
-        }
-        skew.usual = median(before().map(|column| groups.sum(&skew.groups, column)));
-    }
-    incidents.append(&mut found);
-}
-
-/// Whether another incident has made the groups busy, while their leader stayed the same.
-fn is_explained(skew: &Incident, incidents: &[Incident], groups: &Groups<'_>) -> bool {
-    let start = skew.columns.start;
-    let was_leader = |group: &u64| groups.leader(*group, start.saturating_sub(NEAR)) == skew.leader.as_deref();
-    let is_cause = |other: &Incident| {
-        let is_then = other.columns.start <= start + NEAR && start <= other.columns.end + NEAR;
-        is_then && (!other.rows.is_empty() || other.kind == Kind::Drop)
-    };
-    skew.groups.iter().all(was_leader) && incidents.iter().any(is_cause)
+    all
 }

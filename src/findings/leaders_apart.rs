@@ -17,16 +17,22 @@ use std::{
     ops::Range,
 };
 
-use super::summary::{advice, place_of, time};
 use super::{
-    Advice, Background, Finding, Grid, Groups, Incident, Input, Kind, MIN_WINDOWS, Severity, Timeline, Traffic, count,
-    median, raft_group,
+    Advice, Background, Input, Severity, Traffic,
+    curve::Curve,
+    episode::{End, Episode, MIN_WINDOWS, State, Tracker},
+    found::{AnyKind, Found},
+    leaders::{Groups, raft_group},
+    numbers::count,
+    timeline::Timeline,
+    words::{place_of, time},
 };
 use crate::{
     elastickv::may_be_redis,
     matrix::{Series, contains},
     merge::MergedRow,
     nodes::Routes,
+    signals::Subject,
     text::escape,
 };
 
@@ -36,12 +42,6 @@ pub(super) const HOME: &[u8] = b"!";
 const AFTER_HOME: &[u8] = b"\"";
 /// In so many windows, clients must have used the commands.
 const MIN_USED: usize = 2;
-/// What begins within so many windows has the same cause.
-const NEAR: i64 = 3;
-/// If other ranges keep this part of their writes, it is not the whole cluster that has fewer.
-const STEADY: f32 = 0.5;
-/// After the groups are together again, writes come back. They may be this many times as high as before.
-const RETURN: f32 = 2.0;
 
 /// The keys from the first to before the last belong to a Raft group. An empty key means no limit.
 type GroupRange<'a> = (Range<&'a [u8]>, u64);
@@ -80,7 +80,7 @@ struct Search<'a> {
 }
 
 /// `reads` must be the reads, because failed writes are counted as such.
-pub(super) fn find(reads: &Traffic<'_>, input: &Input<'_>, background: &Background) -> Vec<Finding> {
+pub(super) fn find(reads: &Traffic<'_>, input: &Input<'_>, background: &Background) -> Vec<Found> {
     let ranges = ranges(reads.rows, &background.routes);
     let has_home = |(keys, _): &&GroupRange<'_>| contains(keys.start, keys.end, HOME);
     let Some(home) = ranges.iter().find(has_home).map(|range| range.1) else { return Vec::new() };
@@ -97,29 +97,28 @@ pub(super) fn find(reads: &Traffic<'_>, input: &Input<'_>, background: &Backgrou
 impl<'a> Search<'a> {
     /// All times in which the leaders were different.
     fn periods(&self) -> Vec<Period<'a>> {
-        let groups = Groups::new(self.reads, self.timeline.len(), &self.input.cluster);
+        let groups = Groups::new(self.reads, &self.timeline, &self.input.cluster);
         let leaders = |group: u64| (group, self.leaders(group, groups.terms(group)));
         let leaders: BTreeMap<u64, Vec<Option<&str>>> =
             self.others.iter().copied().chain([self.home]).map(leaders).collect();
         let apart_in = |column: usize| self.apart(|group| leaders[&group][column]);
-        let mut periods: Vec<Period<'_>> = Vec::new();
-        let mut is_start_known = false;
-        for column in 0..self.timeline.len() {
-            let Some((home, others)) = apart_in(column) else { continue };
-            let are_together = others.is_empty();
-            is_start_known |= are_together;
-            match periods.last_mut().filter(|period| period.lasts) {
-                Some(period) if are_together => period.lasts = false,
-                Some(period) => (period.columns.end, period.home, period.others) = (column + 1, home, others),
-                None if are_together => {}
-                None => {
-                    let columns = column..column + 1;
-                    let since_unix_ms = self.timeline.times(&columns).0;
-                    let (lasts, is_settled) = (true, false);
-                    periods.push(Period { columns, since_unix_ms, is_start_known, lasts, is_settled, home, others });
-                }
-            }
-        }
+        let known: Vec<_> = (0..self.timeline.len()).map(apart_in).collect();
+        let are_together = |column: usize| known[column].as_ref().is_some_and(|(_, others)| others.is_empty());
+        let state = |column: usize| match &known[column] {
+            None => (column, State::Unknown),
+            Some(_) if are_together(column) => (column, State::Usual),
+            Some(_) => (column, State::Hot),
+        };
+        // Who leads is a fact and no sample, so one window is enough to begin and to end.
+        let episodes = Tracker::new(1, 0).episodes((0..known.len()).map(state), known.len());
+        let period = |Episode { columns, end, .. }| {
+            let (home, others) = known[columns.end - 1].clone()?;
+            let (since_unix_ms, is_start_known) =
+                (self.timeline.times(&columns).0, (0..columns.start).any(are_together));
+            let lasts = end != End::Ended && known[columns.end..].iter().all(Option::is_none);
+            Some(Period { columns, since_unix_ms, is_start_known, lasts, is_settled: false, home, others })
+        };
+        let mut periods: Vec<_> = episodes.into_iter().filter_map(period).collect();
         if !self.input.is_past {
             let newest = self.timeline.len().checked_sub(1);
             self.look_at_now(&mut periods, newest.is_some_and(|newest| apart_in(newest).is_some()));
@@ -176,7 +175,7 @@ impl<'a> Search<'a> {
     }
 
     /// `None` if nothing has happened, and nothing can happen any more.
-    fn describe(&self, period: &Period<'_>) -> Option<Finding> {
+    fn describe(&self, period: &Period<'_>) -> Option<Found> {
         let is_affected = |group: u64| period.others.iter().any(|other| other.group == group);
         let is_affected_row = |row: &&MergedRow| {
             let keys = row.meta.start_bytes()..row.meta.end_bytes();
@@ -190,7 +189,7 @@ impl<'a> Search<'a> {
         }
         let keys = joined(self.ranges.iter().filter(|(keys, group)| is_affected(*group) && has_user_keys(keys)));
         let first = period.others.first();
-        let mut finding = Finding {
+        let mut finding = Found {
             severity: if is_used { Severity::Warning } else { Severity::Info },
             start: keys.first().map(|keys| keys.start.to_vec()).unwrap_or_default(),
             end: keys.last().map(|keys| keys.end.to_vec()).unwrap_or_default(),
@@ -198,11 +197,16 @@ impl<'a> Search<'a> {
             raft_group_id: first.map(|led| led.group),
             leader: first.map(|led| led.leader.to_owned()),
             name: name(&keys, &period.others),
-            ..Finding::new(Kind::LeadersApart, Series::Writes, period.since_unix_ms, until_unix_ms)
+            may_still_last: period.lasts && until_unix_ms.is_some(),
+            ..Found::new(AnyKind::LeadersApart, Series::Writes, Subject::Cluster, period.since_unix_ms, until_unix_ms)
         };
+        let sums =
+            |column: usize| rows.iter().map(|row| count(row.values[column])).sum::<f32>() / self.timeline.seconds();
+        let reads: Vec<_> = (0..self.timeline.len()).map(sums).collect();
+        finding.evidence.curve = Curve::new(&self.timeline, &reads, None).into();
         finding.summary = summary(period, &finding, self.timeline.ends.last().copied());
         finding.advice = if until_unix_ms.is_some() {
-            advice(&finding, None)
+            Vec::new()
         } else {
             let others = period.others.iter().enumerate();
             others.map(|(nth, from)| self.transfer(from, period.home.leader, nth == 0)).collect()
@@ -305,44 +309,6 @@ fn is_home_row(row: &MergedRow) -> bool {
     may_be_redis(row.meta.label.as_deref()) && row.meta.contains(HOME)
 }
 
-/// Whether an incident is only what the failed writes look like. Each failed write is counted as a read, and clients try again.
-/// When the groups are together again, the writes come back.
-pub(super) fn explains(apart: &Finding, incident: &Incident, grid: &Grid<'_>) -> bool {
-    let Grid { traffic, timeline, .. } = grid;
-    let (since, near) = (timeline.times(&incident.columns).0, NEAR.saturating_mul(timeline.step_ms));
-    let is_then = apart.since_unix_ms.saturating_sub(near) <= since
-        && apart.until_unix_ms.is_none_or(|until| since <= until.saturating_add(near));
-    if apart.severity != Severity::Warning || !is_then {
-        return false;
-    }
-    let is_affected = |row: &MergedRow| {
-        let (start, end) = (row.meta.start_bytes(), row.meta.end_bytes());
-        let is_within = apart.end.is_empty() || (!end.is_empty() && end <= apart.end.as_slice());
-        is_home_row(row) || apart.start.as_slice() <= start && is_within
-    };
-    let is_here = incident.rows.iter().all(|row| is_affected(&traffic.rows[*row]));
-    let began = apart.since_unix_ms.saturating_sub(near);
-    let first = timeline.ends.partition_point(|end| end.saturating_sub(timeline.step_ms) < began);
-    // Whether so much is left of what these rows had before.
-    let (before, now) = (timeline.before(first), incident.columns.clone());
-    match incident.kind {
-        // Later, it has another reason.
-        Kind::Drop if since > apart.since_unix_ms.saturating_add(near) => false,
-        Kind::Drop => {
-            let rest: Vec<_> = traffic.rows.iter().filter(|row| !is_affected(row)).collect();
-            let sum = |column: usize| rest.iter().map(|row| count(row.values[column])).sum::<f32>();
-            let before = median(before.map(sum));
-            before > 0.0 && median(now.map(sum)) >= STEADY * before
-        }
-        _ if !traffic.series.is_write() => is_here,
-        _ => {
-            let sum = |column: usize| incident.count(traffic, column);
-            let is_return = apart.until_unix_ms.is_some_and(|until| until.saturating_sub(near) <= since);
-            is_return && is_here && median(now.map(sum)) <= RETURN * median(before.map(sum))
-        }
-    }
-}
-
 /// The keys that can't be written: "the keys from u on", or "the keys a–c and the keys from u on".
 fn name(keys: &[Range<&[u8]>], groups: &[Led<'_>]) -> String {
     let place = |keys: &Range<&[u8]>| match place_of(keys.start, keys.end) {
@@ -362,7 +328,7 @@ fn name(keys: &[Range<&[u8]>], groups: &[Led<'_>]) -> String {
 
 /// For example: "Redis SET, HSET, INCR and MULTI/EXEC fail on the keys from u on, since 13:05 UTC. Redis needs one leader for all
 /// keys, but n2 leads those of Raft group 2, and n1 the others."
-fn summary(period: &Period<'_>, finding: &Finding, newest: Option<i64>) -> String {
+fn summary(period: &Period<'_>, finding: &Found, newest: Option<i64>) -> String {
     let newest = newest.unwrap_or(finding.since_unix_ms);
     let since = time(finding.since_unix_ms, newest);
     let since = if period.is_start_known { since } else { format!("{since} or earlier") };

@@ -1,169 +1,87 @@
-//! Says what is unusual in the traffic of a cluster: what is hot, since when, which node carries it, and what helps.
+//! Says what is unusual in a cluster: what is hot or unwell, since when, which node carries it, and what helps.
 //!
 //! [`find`] gets merged matrices and returns a list of [`Finding`]s. There is no I/O and no clock in this module, so the
 //! same input always gives the same findings.
 //!
-//! # How it works
+//! # The pipeline
 //!
-//! 1. `grid` has the counts, window by window, and says which windows can be compared with each other.
-//! 2. `usual` knows the usual rate of each range: the median of the preceding windows, without those of incidents.
-//! 3. `tracks` finds the ranges that are hot in one window, and follows them from window to window.
-//! 4. The files that are named after findings decide what is one, and begin with their rules: `hot_range`, `surge`, `hot_keys`,
-//!    `leaders` and `leaders_apart`, and `commands` for everything that only the commands of clients tell.
-//! 5. `incident` makes a [`Finding`] of each incident. `summary` has the sentences and the advice. `attempts` tells how many
-//!    writes to a key succeed.
-//! 6. `returning` describes what comes each day or each week. The daemon's history tells which findings do.
-//! 7. `curve` has the traffic of one finding over time, for its report.
+//! | step | files | what it does |
+//! |---|---|---|
+//! | signals | `of_ranges`, `of_keys`, `of_metrics`, `leaders`, `leaders_apart` | choose the subjects, and give each a value for each window |
+//! | baseline | `baseline`, `earlier` | what is usual, also by the hour of the day |
+//! | episode | `episode` | when something begins and ends |
+//! | rules | `rules`, `watch` | measure, threshold and kind, in one table |
+//! | correlate | `correlate` | what explains what |
+//! | render | `summary`, `advice`, `effects`, `quiet` | the texts |
 //!
-//! `docs/findings.md` explains the rules to users, and says how often they are right.
+//! `search` runs these steps, and its result is a list of `found`. `docs/findings.md` explains the rules to users.
 //!
-//! # To add a kind
+//! # To add a measure
 //!
-//! Write the rule in a file of its own. It needs only the `grid`; `usual` and `tracks` are for hot spots and surges. Then go through
-//! the places that the compiler does not name: `summary::summary` and `summary::brief`, `leaders_apart::explains`,
-//! [`mark_same_incident`], `src/api/openapi.json`, the page's `web/src/text/findings.ts`, and `docs/findings.md`.
+//! Add its signal in `signals`, and a row in `rules`. If it is a new kind, add that to `AnyKind`, in the order of causes. Then give it
+//! its words in `summary` and `advice`, its place in `correlate::Context::causes`, and add it to `src/api/openapi.json`, the alert
+//! rules and `docs/findings.md`.
 
-mod attempts;
-mod commands;
+mod advice;
+mod baseline;
+mod correlate;
 mod curve;
-mod finding;
+mod earlier;
+mod effects;
+mod episode;
+mod found;
 mod grid;
-mod hot_keys;
-mod hot_range;
-mod incident;
 mod input;
 mod keys;
 mod leaders;
 mod leaders_apart;
 mod numbers;
+mod of_keys;
+mod of_metrics;
+mod of_ranges;
+mod quiet;
+mod released;
 mod returning;
+mod rules;
+mod search;
+mod spots;
 mod summary;
-mod surge;
 #[cfg(test)]
 pub(crate) mod tests;
-mod tracks;
-mod usual;
+mod timeline;
+mod watch;
+mod words;
 
-/// The earlier name of [`mark_same_incident`].
-pub use finding::mark_same_incident as join;
-pub use finding::{Advice, Finding, Kind, Severity, Shape, mark_same_incident};
 pub use input::{Cluster, Group, Input, Member, Traffic};
+/// The earlier name of [`mark_same_incident`].
+pub use released::mark_same_incident as join;
+pub use released::{Advice, Finding, Kind, Severity, Shape, mark_same_incident};
 pub use returning::{Every, Returning, Returns};
 
-pub(crate) use commands::{Effects, Election, add_commands, add_effects, elections, partial_during};
+pub(crate) use baseline::typical;
 pub(crate) use curve::{Curve, Point};
-pub(crate) use incident::Found;
+pub(crate) use earlier::{DAY_MS, Day, EARLIER_DAYS, Earlier, LATELY_MS, Source};
+pub(crate) use effects::Effects;
+pub(crate) use found::{AnyKind, Found};
 pub(crate) use input::Background;
-pub(crate) use returning::{EARLY_OR_LATE_MS, Habit, returning};
-pub(crate) use summary::{
-    MAX_NAME, brief, cut, name_of_range, nouns, number, per_second, percent, place_of, preposition, time, utc,
-};
+pub(crate) use numbers::count;
+pub(crate) use of_metrics::Metrics;
+pub(crate) use quiet::Quiet;
+pub(crate) use released::{converted, released};
+pub(crate) use returning::{EARLY_OR_LATE_MS, Habit};
+pub(crate) use rules::measures;
+pub(crate) use search::{Baselines, Search};
+pub(crate) use summary::{brief, name_of_range};
+pub(crate) use words::{MAX_NAME, cut, nouns, per_second, percent, place_of, preposition, time, utc};
 
-// The files of this module take these from here.
-use attempts::Checks;
-use grid::{Grid, MIN_MEMORY, Timeline, births};
-use incident::{Describer, Incident};
-use keys::{Keys, stable_length};
-use leaders::{Groups, raft_group};
-use numbers::{count, median, permille, seconds, size, sum, whole};
-
-use crate::{elastickv::may_be_redis, matrix::Series};
-
-/// For how many consecutive windows a condition must be true.
-const MIN_WINDOWS: usize = 3;
-
-/// The same for everything but writes.
-const MIN_OTHER_WINDOWS: usize = 5;
-
-/// What rises by less than this is no warning, whatever happened before.
-const MIN_RISE: f64 = 2.0;
-
-/// Finds what is unusual, in each series by itself. The most important finding comes first.
+/// Finds what is unusual. The most important finding comes first.
 pub fn find(input: &Input<'_>) -> Vec<Finding> {
-    let found = find_with(input, &mut Background::default()).into_iter().filter(|found| !found.is_daily);
-    found.map(|found| found.finding).collect()
+    released(&find_with(input, Background::default()))
 }
 
-/// Does the same as [`find`], and also uses what only the daemon knows. What the reads tell about the other series is added to
-/// that: so the daemon can search one series after the other, reads first.
-pub(crate) fn find_with(input: &Input<'_>, background: &mut Background) -> Vec<Found> {
-    let mut new = Vec::new();
-    if let Some(reads) = input.series.iter().find(|traffic| traffic.series == Series::Reads) {
-        new = leaders_apart::find(reads, input, background);
-        background.apart.extend(new.iter().cloned());
-        background.checks = Some(Checks::new(reads));
-    }
-    // Nodes count the lengths of the keys as bytes read, not those of the values. That says nothing.
-    let series = input.series.iter().filter(|traffic| traffic.series != Series::ReadBytes);
-    let mut all: Vec<_> = series.flat_map(|traffic| find_in(traffic, input, background)).collect();
-    all.extend(new.into_iter().map(Found::from));
-    all.sort_by_cached_key(|found| found.finding.importance());
-    all
-}
-
-fn find_in(traffic: &Traffic<'_>, input: &Input<'_>, background: &Background) -> Vec<Found> {
-    let mut grid = Grid::new(traffic, input.cluster.nodes, |row| !row.bookkeeping);
-    let windows = grid.timeline.len();
-    if windows == 0 || traffic.rows.is_empty() {
-        return Vec::new();
-    }
-    let keys = input.hot_keys.as_ref().map(|keys| Keys::new(keys, &grid.timeline));
-    match (traffic.series, &keys) {
-        (Series::Reads, Some(keys)) => grid.remove_checks(keys),
-        (Series::Writes, Some(keys)) => grid.least *= keys.writes_per_request(&grid, 0..windows).unwrap_or(1.0),
-        _ => {}
-    }
-    let groups = Groups::new(traffic, windows, &input.cluster);
-    let (daily, mut incidents) = find_by_range(&grid, keys.is_some());
-    // Reads of bookkeeping are only checks before writes.
-    if grid.rows.len() < traffic.rows.len() && traffic.series != Series::Reads {
-        add_bookkeeping(&mut incidents, traffic, input.cluster.nodes);
-    }
-    if traffic.series == Series::Writes {
-        if let Some(keys) = &keys {
-            hot_keys::find(&mut incidents, keys, &grid);
-        }
-        // Redis writes fail if the Raft groups have different leaders. So one leader for all is right.
-        if !traffic.rows.iter().any(|row| may_be_redis(row.meta.label.as_deref())) {
-            leaders::find_overloaded(&mut incidents, &groups, &grid);
-        }
-    }
-    incidents.retain(|incident| !background.apart.iter().any(|apart| leaders_apart::explains(apart, incident, &grid)));
-    let describer = Describer { grid: &grid, groups: &groups, keys: keys.as_ref(), background, is_past: input.is_past };
-    let all = incidents.iter().map(|incident| (incident, describer.describe(incident)));
-    // While a range is hot, its usual rate can get out of date.
-    let has_risen = |(incident, Found { finding, .. }): &(&Incident, Found)| {
-        let must_rise = incident.keys.is_none() && matches!(finding.kind, Kind::HotRange | Kind::Surge);
-        finding.severity == Severity::Info || !must_rise || finding.rate >= MIN_RISE * finding.usual_rate
-    };
-    let daily = daily.iter().map(|incident| Found { is_daily: true, ..describer.describe(incident) });
-    all.filter(has_risen).map(|(_, found)| found).chain(daily).collect()
-}
-
-/// What the counts of the ranges tell. What happens every day comes first, if there are enough days to tell.
-fn find_by_range(grid: &Grid<'_>, has_keys: bool) -> (Vec<Incident>, Vec<Incident>) {
-    let (tracks, periods) = tracks::follow(grid);
-    let mut incidents = hot_range::find(&tracks, grid);
-    incidents.extend(surge::find(grid, &periods));
-    if grid.traffic.series != Series::Writes {
-        // Most of these counts follow from writes, and their keys may be known a bit later. A hot spot that moves is one of
-        // writes, or a scan.
-        incidents.retain(|incident| incident.columns.len() >= MIN_OTHER_WINDOWS && incident.kind != Kind::Moving);
-    }
-    if grid.traffic.series == Series::Reads && has_keys {
-        incidents.retain(|incident| grid.is_certain(incident));
-    }
-    let is_local = |incident: &Incident| matches!(incident.kind, Kind::HotRange | Kind::Moving);
-    incidents.into_iter().partition(|incident| is_local(incident) && usual::is_daily(incident, grid))
-}
-
-/// Bookkeeping follows user data. So it is only worth a finding if nothing else explains it.
-fn add_bookkeeping(incidents: &mut Vec<Incident>, traffic: &Traffic<'_>, nodes: usize) {
-    let grid = Grid::new(traffic, nodes, |_| true);
-    let mut found = hot_range::find(&tracks::follow(&grid).0, &grid);
-    found.retain(|incident| {
-        let is_bookkeeping = |row: &usize| traffic.rows[*row].meta.bookkeeping;
-        incident.rows.iter().all(is_bookkeeping) && !incidents.iter().any(|other| other.overlaps(incident))
-    });
-    incidents.extend(found);
+/// The same with what only the daemon knows.
+pub(crate) fn find_with(input: &Input<'_>, background: Background) -> Vec<Found> {
+    let mut search = Search::new(background);
+    search.add(input);
+    search.finish(|_| true, |_| None).0
 }

@@ -2,7 +2,7 @@
 
 /// A count as a number to calculate with.
 #[expect(clippy::cast_precision_loss, reason = "seven digits are enough")]
-pub(super) fn count(value: u64) -> f32 {
+pub(crate) fn count(value: u64) -> f32 {
     // The conversion of a signed number is much faster.
     value.min(i64::MAX.cast_unsigned()).cast_signed() as f32
 }
@@ -49,4 +49,10 @@ pub(super) fn median(values: impl IntoIterator<Item = f32>) -> f32 {
     }
     let middle = (values.len() - 1) / 2;
     *values.select_nth_unstable_by(middle, f32::total_cmp).1
+}
+
+/// A value of a signal.
+#[expect(clippy::cast_possible_truncation, reason = "seven digits are enough")]
+pub(super) fn rough(value: f64) -> f32 {
+    value as f32
 }

@@ -4,8 +4,12 @@ use std::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
 
-use super::summary::{MAX_NAME, cut, nouns, per_second, percent, preposition, utc};
-use super::{Finding, Kind, Severity, mark_same_incident};
+use super::{
+    Finding, Severity,
+    correlate::{self, Context},
+    found::{AnyKind as Kind, Found},
+    words::{MAX_NAME, cut, nouns, per_second, percent, preposition, utc},
+};
 use crate::{text::plural, words::words};
 
 const MINUTE_MS: i64 = 60_000;
@@ -53,11 +57,13 @@ pub struct Returning {
 }
 
 /// Something that the history knows as a habit.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Habit {
-    pub(crate) finding: Finding,
+    #[serde(flatten)]
+    pub(crate) finding: Found,
     pub(crate) returns: Returns,
     /// Whether it did not miss a day (or a week) lately.
+    #[serde(skip)]
     pub(crate) always: bool,
 }
 
@@ -73,7 +79,7 @@ impl Habit {
 
 /// Lists what happens to the same keys once, with its latest time: a job can run each hour. Sorted like findings: what lasts comes
 /// first, then the newest.
-pub(crate) fn returning(mut habits: Vec<Habit>, step_ms: i64) -> Vec<Returning> {
+pub(crate) fn returning(mut habits: Vec<Habit>, step_ms: i64) -> Vec<Habit> {
     habits.sort_by_key(|habit| Reverse(habit.finding.since_unix_ms));
     // The latest one, and the times of the day.
     let mut listed: Vec<(Habit, Vec<i64>)> = Vec::new();
@@ -86,16 +92,15 @@ pub(crate) fn returning(mut habits: Vec<Habit>, step_ms: i64) -> Vec<Returning> 
             None => listed.push((habit, vec![time])),
         }
     }
-    let mut findings: Vec<Finding> = listed.iter().map(|(habit, _)| habit.finding.clone()).collect();
-    findings.sort_by_cached_key(Finding::importance);
-    mark_same_incident(&mut findings, step_ms);
+    let mut findings: Vec<Found> = listed.iter().map(|(habit, _)| habit.finding.clone()).collect();
+    correlate::link(&mut findings, &[], Context { step_ms, ..Context::default() });
     let returning = findings.into_iter().filter_map(|finding| {
         let is_it = |(habit, _): &&(Habit, _)| habit.finding.id() == finding.id() && habit.finding.name == finding.name;
         let (habit, times) = listed.iter().find(is_it)?;
         let (summary, advice) = (summary(habit, times), Vec::new());
-        Some(Returning {
-            finding: Finding { severity: Severity::Info, summary, advice, ..finding },
-            returns: habit.returns,
+        Some(Habit {
+            finding: Found { severity: Severity::Info, summary, advice, first_step: None, ..finding },
+            ..*habit
         })
     });
     returning.collect()
@@ -122,7 +127,7 @@ fn summary(Habit { finding, returns, always }: &Habit, times: &[i64]) -> String 
     let (counted, name) = (nouns(finding.series).0, cut(&finding.name, MAX_NAME));
     let what = match finding.kind {
         Kind::Surge | Kind::Drop => format!("all {counted}"),
-        Kind::HotReads if name.starts_with("table ") => format!("reads of {name}"),
+        Kind::HotReads if finding.is_table() => format!("reads of {name}"),
         Kind::HotReads => format!("reads with {name}"),
         _ => format!("{counted} {} {name}", preposition(finding.series)),
     };
@@ -152,7 +157,7 @@ fn length(ms: i64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::matrix::Series;
+    use crate::{matrix::Series, signals::Subject};
 
     /// 2026-12-24T02:00:00Z, a Thursday.
     const TODAY: i64 = 1_798_077_600_000;
@@ -160,8 +165,8 @@ mod tests {
     /// Something that has come since 3 December. It began so many days and minutes before today's time, and lasted 20 minutes.
     fn habit(kind: Kind, name: &str, (days, minutes): (i64, i64)) -> Habit {
         let since = TODAY - days * DAY_MS - minutes * MINUTE_MS;
-        let finding = Finding::new(kind, Series::Writes, since, Some(since + 20 * MINUTE_MS));
-        let finding = Finding { name: name.to_owned(), share: 0.35, rate: 400.0, usual_rate: 5.0, ..finding };
+        let finding = Found::new(kind, Series::Writes, Subject::Cluster, since, Some(since + 20 * MINUTE_MS));
+        let finding = Found { name: name.to_owned(), share: 0.35, rate: 400.0, usual_rate: 5.0, ..finding };
         Habit { finding, returns: Returns { every: Every::Day, first_unix_ms: TODAY - 21 * DAY_MS }, always: true }
     }
 
@@ -178,7 +183,7 @@ mod tests {
         let text = "Every day at 02:00 UTC, since 3 December: writes to table orders rise to 400/s for 20 minutes, 35% of all \
                     writes.";
         assert_eq!(said(vec![night.clone()]), [text]);
-        let lasting = Finding { until_unix_ms: None, kind: Kind::Surge, ..night.finding };
+        let lasting = Found { until_unix_ms: None, kind: Kind::Surge, ..night.finding };
         let returns = Returns { every: Every::Week, first_unix_ms: TODAY - 364 * DAY_MS };
         let text = "Most Thursdays at 02:00 UTC, since 25 December 2025: all writes rise to 400/s.";
         assert_eq!(said(vec![Habit { finding: lasting, returns, always: false }]), [text]);

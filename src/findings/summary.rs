@@ -1,357 +1,456 @@
-//! The sentence that says what happened, and what helps, like a careful colleague would say it: what it changes, and how to see
-//! that it worked.
-//!
-//! Each advice was tried on a real cluster. These things did *not* help, or did harm, so they are not advised:
-//! - **Splitting a hot range**: both halves stay in the same Raft group. The throughput stayed the same, and the nodes
-//!   stopped counting the halves until they restarted.
-//! - **Giving a Raft group to another leader**, to relieve the first one: Redis writes then fail, see `leaders_apart`.
-//! - **Looking for large keys** with `SCAN`, `KEYS` or `redis-cli --bigkeys`: this ends the node that answers.
+//! What a finding says: its headline, its sentences, and a few words for lists. Programs read its fields, and never these texts.
 
-use jiff::{Timestamp, Zoned, tz::TimeZone};
-
-use super::{Advice, Finding, Kind, Severity, Shape, permille};
+use super::{
+    Severity, Shape, advice,
+    effects::effect,
+    found::{AnyKind as Kind, Found, Headline},
+    words::{MAX_KEY, MAX_NAME, cut, duration, nouns, number, per_second, percent, place_of, preposition, time},
+};
 use crate::{
     elastickv,
     matrix::{RowName, Series},
-    text,
+    node_metrics::{Commands, Partial},
+    signals::{Measure, Subject},
+    text::{escape, listed},
 };
 
-/// Longer keys are cut.
-const MAX_KEY: usize = 40;
-/// Longer names are cut. A range has two keys.
-pub(crate) const MAX_NAME: usize = 2 * MAX_KEY + 10;
-
-const ONE_KEY: &str = "Find the client that writes this key (see the next command), and slow it down or stop it: undo \
-    its last release, or pause its job. So that it does not come back, let it collect changes and write them \
-    together. A counter can be spread over several keys, which are added up when they are read. Splitting the key \
-    range does not help, because one key can't be divided. It worked if its rate here falls.";
-const QUEUE: &str = "Slow down the senders: with SetQueueAttributes, set ThrottleSendCapacity to 10 and \
-    ThrottleSendRefillPerSecond to 5, and both to 0 to end it. So that it does not come back, send and delete \
-    messages in batches of ten: the cluster then handles several times as many. All queues of a cluster are in one \
-    key range, so splitting it does not help. It worked if the rate here falls.";
-const TABLE: &str = "Find the client that writes this key (see the next command), and slow it down or stop it: undo its \
-    last release, or pause its job. All items of a table are in one key range, so other keys or splitting the range \
-    do not help. It worked if the rate here falls.";
-const OBJECT: &str = "Find the client that writes this object (see the next command), and slow it down or stop it. So \
-    that it does not come back, give each version its own name. Writers of one object at the same time get errors. \
-    It worked if the rate here falls.";
-const MANY_KEYS: &str = "Find the client that writes these keys (see the next command), and slow it down or stop it. It \
-    can be a batch job, an import, or a new release. Splitting the key range does not help: both halves stay in the \
-    same Raft group, with the same leader.";
-const IN_ORDER: &str = "If the store is slow, find the client that writes these keys (see the next command), and slow \
-    it down. Otherwise, do nothing: clients that write logs or events do this. So that it does not come back, let \
-    the keys begin with a part that differs, such as the id of a user: new keys follow each other, so they are all \
-    written in one place. Splitting the key range does not help, because the next keys are again in one place.";
-const READ_ALL: &str = "If the store is slow, find the client that does this (see the next command), and slow it down. \
-    Otherwise, let it finish. It can be a backup, an export, or a search through a whole table.";
-const WRITE_ALL: &str = "If the store is slow, find the client that does this (see the next command), and slow it down. \
-    Otherwise, let it finish. It can be an import, or a job that changes all keys.";
-const CLIENTS: &str = "Find the clients that send so much (see the next command), and slow them down. It can be a new \
-    release, a batch job, or retries after errors. Splitting key ranges or another leader does not help.";
-const OUTAGE: &str = "Read the clients' logs: do they run, get errors, or wait? If they wait, check the CPU and the \
-    disk of the nodes. All nodes have reported, so no data is missing here.";
-const READS: &str = "Find the client that reads so much (see the next command), and slow it down or stop it. So that it \
-    does not come back, let it keep the answers for some seconds. Only the leader answers reads, so more nodes do \
-    not help.";
-const SKEW: &str = "If the store is slow, check the CPU and the disk of this node: all these writes go through it. If both have \
-    room, read the clients' logs: the reason is elsewhere. Otherwise, give the node a faster machine. Don't give one of its Raft groups to another node: reads of DynamoDB tables can fail then.";
-const APART: &str = "Let one node lead all Raft groups again: while it lasts, there is a command for it here. After a restart, \
-    each group chooses its leader by itself. The nodes' option --leaderBalance moves the groups apart on purpose, so leave it off.";
-const ERRORS: &str = "Read the errors in the clients' logs. If they say that a request is wrong, undo the client's last \
-    release. If they say NOTLEADER or a timeout, read the nodes' logs: a node or the network between them has a \
-    problem.";
-const SLOW: &str = "Check the CPU and the disk of each node, first of the leader: another program may use them, \
-    or the disk may be full. Then check the network between the nodes. Each write waits for the disks of most nodes. \
-    Splitting key ranges does not help.";
-/// Follows the name of the node.
-const SLOW_NODE: &str = "only its clients wait longer. Another program may use them, or the disk may be full. Until it is \
-    well again, let clients use the other nodes.";
-
-/// What recorded keys tell about what happened.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Subject {
-    /// What the key is. `None` if that is not known, and for several keys that begin with the same text.
-    pub(super) kind: Option<elastickv::Kind>,
-    /// How often nodes try to write it, per second, if many attempts fail.
-    pub(super) attempts: Option<f64>,
-    /// Whether the rate is known to be that of the clients' requests. Otherwise, repeated writes may be in it.
-    pub(super) is_exact: bool,
+/// Adds all texts to a finding. With `hides_keys`, it says only in which range its keys are.
+pub(super) fn add_texts(found: &mut Found, commands: Option<&Commands>, hides_keys: bool) {
+    if hides_keys {
+        hide_keys(found);
+    }
+    let has_effect = found.kind.is_load() || matches!(found.kind, Kind::Conflicts | Kind::NodeDown | Kind::Elections);
+    let commands = commands.filter(|_| has_effect && found.part_of.is_none() && found.severity == Severity::Warning);
+    let effect = commands.and_then(|commands| effect(commands, found));
+    if found.summary.is_empty() {
+        let sentences =
+            [what(found), notes(found, hides_keys), effect.as_ref().map_or_else(String::new, |it| format!(" {it}"))];
+        found.summary = sentences.concat();
+    }
+    found.effect = effect.or_else(|| own_effect(found));
+    found.headline = Some(headline(found));
+    advice::add(found);
 }
 
-/// What helps against a finding.
-pub(super) fn advice(finding: &Finding, subject: Option<Subject>) -> Vec<Advice> {
-    let is_one_key = finding.kind == Kind::HotKey || finding.shape == Some(Shape::OneKey);
-    let is_local = matches!(finding.kind, Kind::HotKey | Kind::HotRange);
-    let said = match (finding.kind, subject.and_then(|subject| subject.kind).filter(|_| is_local)) {
-        (_, Some(elastickv::Kind::Queue)) => QUEUE,
-        (_, Some(elastickv::Kind::Item)) => TABLE,
-        (_, Some(elastickv::Kind::Object)) => OBJECT,
-        (Kind::HotKey | Kind::HotRange, _) if !finding.series.is_write() => READS,
-        (Kind::HotKey | Kind::HotRange, _) if is_one_key => ONE_KEY,
-        (Kind::HotKey | Kind::HotRange, _) => MANY_KEYS,
-        (Kind::Moving, _) => IN_ORDER,
-        (Kind::Scan, _) if finding.series.is_write() => WRITE_ALL,
-        (Kind::Scan, _) => READ_ALL,
-        (Kind::Surge, _) => CLIENTS,
-        (Kind::Drop, _) => OUTAGE,
-        (Kind::LeaderSkew, _) => SKEW,
-        (Kind::LeadersApart, _) => APART,
-        (Kind::HotReads, _) => READS,
-        (Kind::Errors, _) => ERRORS,
-        (Kind::Slow, _) => SLOW,
+fn hide_keys(found: &mut Found) {
+    if found.is_of_keys() {
+        found.name = name_of_range(found);
+        let (bucket_id, name) = (found.bucket_ids.first().cloned().unwrap_or_default(), found.name.clone());
+        found.subject = Some(Subject::Ranges { bucket_id, start: found.start.clone(), end: found.end.clone(), name });
+        std::sync::Arc::make_mut(&mut found.evidence.curve).moved = None;
+    }
+    (found.top_keys, found.top_names) = Default::default();
+}
+
+/// What everybody may know who may see the heat map: the range, but no key in it.
+pub(crate) fn name_of_range(found: &Found) -> String {
+    // The nodes' own metrics have the names of commands, tables and nodes, too.
+    if !found.kind.is_local()
+        && !matches!(found.kind, Kind::Scan | Kind::Surge | Kind::Drop | Kind::LeaderSkew | Kind::LeadersApart)
+    {
+        return found.name.clone();
+    }
+    let label = match &found.bucket_ids[..] {
+        [row] => row.parse::<RowName>().ok().and_then(|row| row.label),
+        _ => None,
     };
-    let text = match &finding.leader {
-        Some(node) if finding.kind == Kind::Slow => {
-            format!("Check the CPU, the disk and the network of {}: {SLOW_NODE}", text::escape(node))
+    let is_range = !found.bucket_ids.is_empty();
+    let what = elastickv::range_name(label.as_deref(), &found.start, &found.end).filter(|_| is_range);
+    let range = what.map_or_else(|| place_of(&found.start, &found.end), str::to_owned);
+    if found.kind == Kind::HotKey { format!("one key in {range}") } else { range }
+}
+
+impl Found {
+    /// The first word while it lasts, and the second one afterwards.
+    fn tense<'a>(&self, now: &'a str, past: &'a str) -> &'a str {
+        if self.until_unix_ms.is_none() { now } else { past }
+    }
+
+    fn at(&self, unix_ms: i64) -> String {
+        time(unix_ms, self.evidence.newest_unix_ms)
+    }
+
+    /// "since 11:52 UTC", or "from 11:52 UTC on".
+    fn since(&self) -> String {
+        format!("{} {}{}", self.tense("since", "from"), self.at(self.since_unix_ms), self.tense("", " on"))
+    }
+
+    fn short_name(&self) -> String {
+        cut(&escape(&self.name), MAX_NAME)
+    }
+
+    /// What is counted, in the middle and at the start of a sentence. One request can make many stored writes.
+    fn counted(&self) -> (&'static str, &'static str) {
+        match self.evidence.measure {
+            Some(Measure::StoredWrites) => ("stored writes", "Stored writes"),
+            Some(Measure::WriteRequests) => ("write requests", "Writes"),
+            _ => nouns(self.series),
         }
-        _ => said.to_owned(),
-    };
-    let client = text.contains("see the next command").then(|| find_client(finding, subject));
-    [Advice { text, command: None }].into_iter().chain(client).collect()
+    }
+
+    /// A value of its curve, with its unit.
+    pub(crate) fn amount(&self, value: f64) -> String {
+        match self.evidence.measure {
+            Some(Measure::Median | Measure::P90 | Measure::P99) => duration(value),
+            Some(Measure::CompactionDebt) => format!("{} MB", number(value / 1e6)),
+            Some(Measure::Up) => percent(value),
+            Some(measure @ (Measure::TimeSpent | Measure::ScannedItems | Measure::Behind | Measure::Elections)) => {
+                format!("{} {}", number(value), measure.unit())
+            }
+            _ => per_second(value, self.series),
+        }
+    }
+
+    /// For example: "All writes rose from 12/s to 2,855/s at 11:52 UTC and are still high".
+    fn change(&self, what: &str) -> String {
+        let [before, now] = [self.usual_rate, self.rate].map(|rate| self.amount(rate));
+        let (rose, still) =
+            if self.kind == Kind::Drop { ("fell", " and are still low") } else { ("rose", " and are still high") };
+        let bursts = if self.evidence.is_in_bursts { " on average, in bursts," } else { "" };
+        format!(
+            "{what} {rose} from {before} to {now}{bursts} at {}{}",
+            self.at(self.since_unix_ms),
+            self.tense(still, "")
+        )
+    }
+
+    /// For example: "180 ms instead of 4 ms".
+    fn instead(&self) -> String {
+        format!("{} instead of {}", self.amount(self.evidence.value), self.amount(self.evidence.baseline))
+    }
+
+    /// For example " on n1", if only some nodes tell their requests.
+    fn on(&self) -> String {
+        Partial::on(self.evidence.partial.as_ref())
+    }
+
+    pub(super) fn is_table(&self) -> bool {
+        matches!(self.subject, Some(Subject::Table { .. }))
+    }
+
+    /// The node of a finding about a node: "n2", or "the leader n2".
+    fn node(&self) -> String {
+        format!("{}{}", if self.leader.as_ref() == Some(&self.name) { "the leader " } else { "" }, self.short_name())
+    }
 }
 
-/// How to find out which client it is: nodes don't know it, but the network does. `docs/operations.md` explains the command.
-fn find_client(finding: &Finding, subject: Option<Subject>) -> Advice {
-    use elastickv::Kind::{Hash, List, Set, SortedSet, Stream, String};
-    // Other bytes could mean something else in the command. One or two letters are in each request.
-    let is_plain =
-        |key: &&str| key.len() > 2 && key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b":_-".contains(&byte));
-    let is_redis = |kind| matches!(kind, Hash | List | Set | SortedSet | Stream | String);
-    let key = finding.top_keys.first().filter(|_| finding.kind == Kind::HotKey);
-    let key =
-        key.filter(|_| subject.and_then(|subject| subject.kind).is_some_and(is_redis)).map(std::string::String::as_str);
-    let partition = finding.name.strip_prefix("table ").and_then(|name| Some(name.split_once(", key ")?.1));
-    let text = key.or(partition).or_else(|| finding.name.strip_prefix("keys that begin with ")).filter(is_plain);
-    let (pattern, sends) = match text {
-        Some(text) => (text, format!("sends {text}")),
-        None => ("Flags \\[P", "sends something".to_owned()),
-    };
-    let (port, option) = match &finding.name {
-        name if name.contains("table ") || name.contains("DynamoDB") => ("8000", "--dynamoAddress"),
-        name if name.starts_with("S3 ") => ("PORT", "--s3Address"),
-        name if name.starts_with("SQS ") => ("PORT", "--sqsAddress"),
-        _ => ("6379", "--redisAddress"),
-    };
-    let node =
-        finding.leader.as_ref().map_or_else(|| "each node".to_owned(), |leader| text::escape(leader).to_string());
-    let text = format!(
-        "To see which client it is, run this on {node}. It counts for ten seconds how often each address {sends}. The last \
-         number of an address is its port: on that host, `ss -tnp` shows the process. {port} is the port of the nodes' option \
-         {option}."
-    );
-    let command = format!(
-        "sudo timeout 10 tcpdump -i any -lnA 'tcp dst port {port}' | awk '/ IP6? .* > / {{ for (i = 1; i < NF; i++) \
-         if ($(i + 1) == \">\") from = $i }} /{pattern}/ {{ n[from]++ }} END {{ for (from in n) print n[from], from }}' | sort -rn | head"
-    );
-    Advice { text, command: Some(command) }
-}
-
-/// For example: "Writes to p0000–p0029 rose from 12/s to 2,855/s at 11:52 UTC and are still high. Leader: n2."
-/// `groups` are the Raft groups that an overloaded leader leads. `is_cut` means that nobody looked at the time after it, so its end
-/// is not known.
-pub(super) fn summary(
-    finding: &Finding,
-    subject: Option<Subject>,
-    groups: &[u64],
-    newest: i64,
-    is_cut: bool,
-) -> String {
-    let (reads, upper) = nouns(finding.series);
-    let [share, now] = [percent(finding.share), per_second(finding.rate, finding.series)];
-    let (at, place) = (time(finding.since_unix_ms, newest), cut(&finding.name, MAX_NAME));
-    let to = |place: &str| format!("{upper} {} {place}", preposition(finding.series));
-    let what = match (finding.kind, subject) {
-        (Kind::LeaderSkew, _) => skew(finding, groups, &at),
-        _ if finding.severity == Severity::Info => {
+/// What happened, in one or two sentences.
+fn what(found: &Found) -> String {
+    let (name, since, share, on) = (found.short_name(), found.since(), percent(found.share), found.on());
+    let (now, is) = (found.amount(found.evidence.value), |now, past| found.tense(now, past));
+    match found.kind {
+        Kind::HotKey | Kind::HotRange | Kind::Moving | Kind::Scan | Kind::Surge | Kind::Drop => of_traffic(found),
+        Kind::HotReads => {
+            let what = if found.is_table() { "Reads of" } else { "Reads with" };
+            format!("{}: {share} of all reads{on}.", found.change(&format!("{what} {name}")))
+        }
+        Kind::Costly if found.is_table() => {
+            format!("Large reads: scans of {name}{on} {} at {} {since}.", is("have looked", "looked"), found.instead())
+        }
+        Kind::Costly => format!(
+            "Large reads: {name} {} {share} of the time of all requests{on} {since}, {}.",
+            is("has taken", "took"),
+            found.instead()
+        ),
+        Kind::Conflicts => {
+            format!("Clients {} the same keys at once. {}.", is("write", "wrote"), found.change("Write conflicts"))
+        }
+        Kind::Errors => format!(
+            "Clients {} errors: {share} of all {name} requests{on} {} {since}, {now}.",
+            is("get", "got"),
+            is("have failed", "failed")
+        ),
+        Kind::ScriptsOnFollower => format!(
+            "Scripts {} on {}, because only the leader{} runs them: {share} of all {name} requests{on} {} {since}, {now}.",
+            is("fail", "failed"),
+            escape(&listed(&found.evidence.nodes)),
+            found.leader.as_ref().map_or_else(String::new, |leader| format!(" {}", escape(leader))),
+            is("have failed", "failed")
+        ),
+        Kind::Slow => {
+            let nodes = found.leader.clone().or_else(|| Some(listed(&found.evidence.partial.as_ref()?.measured)));
+            let clients = nodes.map_or_else(String::new, |nodes| format!("For clients of {}, ", escape(&nodes)));
+            let cold = if found.evidence.is_no_key_hot { ", and no key is hot" } else { "" };
+            format!("{clients}{name} {} {} {since}{cold}.", is("has taken", "took"), found.instead())
+        }
+        Kind::SlowTail => {
+            format!("The slowest 1% of {name} requests{on} {} {} {since}.", is("have taken", "took"), found.instead())
+        }
+        Kind::LeaderSkew => {
+            let groups: Vec<_> = found.evidence.groups.iter().map(u64::to_string).collect();
+            let (leader, groups) = (escape(found.leader.as_deref().unwrap_or("One node")), listed(&groups));
             format!(
-                "{share} of all {reads} have gone to one range since {at}, as long as there is data: {}.",
-                finding.name
+                "{leader} {} Raft groups {groups}, with {share} of all writes, {since}. {ALONE}",
+                is("leads", "led")
             )
         }
-        (Kind::HotKey, subject) => {
-            let rose = change(finding, &to(&the_key(finding, subject)), newest);
-            match subject {
-                Some(Subject { attempts: Some(attempts), .. }) => format!(
-                    "{rose}. Several clients write it at the same time, so nodes need {} attempts per second: {share} of all \
-                     attempts.",
-                    number(attempts)
-                ),
-                Some(Subject { is_exact: true, .. }) => format!("{rose}: {share} of all write requests."),
-                _ => format!("{rose}: {share} of all write requests, retries included."),
-            }
+        Kind::NodeSlow
+        | Kind::NodeDown
+        | Kind::NodeBehind
+        | Kind::RaftQueue
+        | Kind::CompactionDebt
+        | Kind::Elections => of_store(found),
+        // It has its own sentences.
+        Kind::LeadersApart => String::new(),
+    }
+}
+
+const ALONE: &str = "This alone slows nothing down.";
+
+/// The same for the nodes and their Raft groups.
+fn of_store(found: &Found) -> String {
+    let (name, since, now) = (found.short_name(), found.since(), found.amount(found.evidence.value));
+    let is = |now, past| found.tense(now, past);
+    match found.kind {
+        Kind::NodeSlow => format!(
+            "{}{} {} slow. The slowest tenth of the requests {} {} {since}.",
+            if found.evidence.is_no_key_hot { is("No key is hot: ", "No key was hot: ") } else { "Clients wait: " },
+            found.node(),
+            is("is", "was"),
+            is("has taken", "took"),
+            found.instead()
+        ),
+        Kind::NodeDown => {
+            format!("{name} {} {since}.", is("is down: it has not answered", "was down: it did not answer"))
         }
-        // The recorded keys tell what the names have in common.
-        (Kind::HotRange | Kind::Moving, Some(_)) => {
-            let order = if finding.kind == Kind::Moving { " Each new key follows the one before." } else { "" };
-            format!("{}: {share} of all write requests.{order}", change(finding, &to(&place), newest))
+        Kind::NodeBehind => format!("{name} {} {now} behind the Raft log {since}.", is("has been", "was")),
+        Kind::RaftQueue => {
+            format!("The Raft queue of {name} {} full {since}, for {now} of its messages.", is("has been", "was"))
+        }
+        Kind::CompactionDebt => format!("The store of {name} {} {now} to compact {since}.", is("has had", "had")),
+        _ => {
+            let elections = found.evidence.curve.between(&found.times()).iter().map(|point| point.affected).sum();
+            format!("The leader {} again and again: {} elections {since}.", is("changes", "changed"), number(elections))
+        }
+    }
+}
+
+/// The same for reads and writes of keys.
+fn of_traffic(found: &Found) -> String {
+    let ((counted, upper), share, name) = (found.counted(), percent(found.share), cut(&found.name, MAX_NAME));
+    let (now, at) = (found.amount(found.rate), found.at(found.since_unix_ms));
+    // A Redis key looks like any other word, so the sentence says that it is one.
+    let is_word = matches!(&found.subject, Some(Subject::Key { key, .. }) if !key.is_empty() && elastickv::container(key).is_none());
+    let to = format!("{upper} {} {}{name}", preposition(found.series), if is_word { "the key " } else { "" });
+    let is_of_requests = found.evidence.measure == Some(Measure::WriteRequests);
+    match found.kind {
+        Kind::Surge | Kind::Drop => format!("{}.", found.change(&format!("All {counted}"))),
+        _ if found.severity == Severity::Info && !found.evidence.is_done_before => {
+            format!("{share} of all {counted} have gone to one range since {at}, as long as there is data: {name}.")
+        }
+        _ if found.evidence.limit.is_some() => {
+            let limit = found.amount(found.evidence.limit.unwrap_or_default().into());
+            format!(
+                "{to} {} above their limit of {limit} {}: about {now}.",
+                found.tense("have been", "were"),
+                found.since()
+            )
+        }
+        Kind::Scan => {
+            let (has, verb) =
+                (found.tense("has been", "was"), if found.series.is_write() { "writing" } else { "reading" });
+            format!(
+                "A client {has} {verb} {name}, one after the other, {}: {now} in all ranges together.",
+                found.since()
+            )
+        }
+        Kind::Moving if !is_of_requests => {
+            format!("{upper} come in key order: since {at}, a hot spot with {now} has moved through {name}.")
+        }
+        _ if is_of_requests => format!("{}: about {share} of all {counted}.", found.change(&to)),
+        _ => format!("{}.", found.change(&to)),
+    }
+}
+
+/// The sentences after the first ones.
+fn notes(found: &Found, hides_keys: bool) -> String {
+    let evidence = &found.evidence;
+    let is_of_requests = evidence.measure == Some(Measure::WriteRequests);
+    let order =
+        (found.kind == Kind::Moving && is_of_requests).then(|| " Each new key follows the one before.".to_owned());
+    let repeated = evidence.repeated.map(|rate| {
+        let write = found.tense("write", "wrote");
+        format!(" Nodes {write} {} times per second for it, because of scripts or retries.", number(rate))
+    });
+    let ended = if found.may_still_last { "was still so" } else { "ended" };
+    let end = found.until_unix_ms.map(|until| format!(" This {ended} at {}.", found.at(until)));
+    let is_one_key = found.shape == Some(Shape::OneKey) && matches!(found.kind, Kind::HotRange | Kind::Surge);
+    let key =
+        found.top_keys.first().filter(|_| is_one_key).map(|key| if key.is_empty() { elastickv::EMPTY } else { key });
+    let key = key.map(|key| format!(" Most of it is one key: {}.", cut(key, MAX_KEY)));
+    let leader =
+        found.leader.as_ref().filter(|_| found.kind.is_load()).map(|leader| format!(" Leader: {}.", escape(leader)));
+    let is_hidden = hides_keys && found.kind == Kind::HotKey;
+    let hidden = is_hidden.then(|| " To see which key, sign in with an access key that has full access.".to_owned());
+    let before = evidence.is_done_before.then(|| match found.severity {
+        Severity::Info => {
+            " It was like this on earlier days, and no slow or failed requests are known, so it is no warning."
+                .to_owned()
+        }
+        Severity::Warning => " It was like this on earlier days, too.".to_owned(),
+    });
+    let missing = Some(Partial::note(evidence.partial.as_ref()));
+    [order, repeated, end, key, leader, hidden, before, missing].into_iter().flatten().collect()
+}
+
+/// What clients notice, for findings that tell it themselves.
+fn own_effect(found: &Found) -> Option<String> {
+    let took = found.tense("takes", "took");
+    match found.kind {
+        Kind::Slow => Some(format!("{} {took} {}{}.", found.short_name(), found.instead(), found.on())),
+        Kind::NodeSlow => Some(format!("The slowest tenth of the requests {took} {}.", found.instead())),
+        Kind::ScriptsOnFollower => {
+            Some(format!("{} of all {} requests {}.", percent(found.share), found.name, found.tense("fail", "failed")))
+        }
+        Kind::LeadersApart => {
+            Some("Redis needs one leader for all keys. SET, HSET, INCR and MULTI/EXEC don't work there.".to_owned())
+        }
+        Kind::LeaderSkew => Some(ALONE.to_owned()),
+        _ => None,
+    }
+}
+
+/// The answer in large letters.
+fn headline(found: &Found) -> Headline {
+    let (name, share, counted, on) = (found.short_name(), percent(found.share), nouns(found.series).0, found.on());
+    let (is, text) = (|now, past| found.tense(now, past), str::to_owned);
+    let (none, ratio) = (String::new, found.rate / found.usual_rate.max(f64::MIN_POSITIVE));
+    let gets = format!(" {} {share} of all {counted}", is("gets", "had"));
+    let (title, before, subject, after) = match (found.kind, &found.subject) {
+        (Kind::HotKey, _) => ("One hot key", none(), name, gets),
+        (Kind::HotRange, Some(Subject::Pattern { pattern, .. })) => {
+            ("Hot keys", none(), elastickv::pattern_name(pattern), gets)
+        }
+        (Kind::HotRange, _) => ("One hot place", text("The range "), name, gets),
+        (Kind::Moving, Some(Subject::Pattern { pattern, .. })) => {
+            ("Many new keys", none(), elastickv::pattern_name(pattern), gets)
         }
         (Kind::Moving, _) => {
-            format!("{upper} come in key order: since {at}, a hot spot with {now} has moved through {place}.")
+            ("Many new keys", format!("Many new keys {} written in ", is("are", "were")), name, none())
+        }
+        (Kind::Scan, _) if found.series.is_write() => {
+            ("An import?", format!("A client {} ", is("writes", "wrote")), name, text(", one after the other"))
         }
         (Kind::Scan, _) => {
-            let verb = if finding.series.is_write() { "writing" } else { "reading" };
-            let (has, since) = if finding.until_unix_ms.is_none() { ("has been", "since") } else { ("was", "from") };
-            let on = if finding.until_unix_ms.is_none() { "" } else { " on" };
-            format!(
-                "A client {has} {verb} {place}, one after the other, {since} {at}{on}: {now} in all ranges together."
-            )
+            ("A backup?", format!("A client {} ", is("reads", "has read")), name, text(", one after the other"))
         }
-        (Kind::Surge | Kind::Drop, _) => format!("{}.", change(finding, &format!("All {reads}"), newest)),
-        _ => format!("{}.", change(finding, &to(&place), newest)),
+        (Kind::Surge, _) if found.usual_rate <= 0.0 => {
+            ("Much more traffic", format!("All {counted} rose to "), found.amount(found.rate), none())
+        }
+        (Kind::Surge, _) => (
+            "Much more traffic",
+            format!("All {counted} {} ", is("are", "were")),
+            format!("{} times", number(ratio)),
+            text(" as high as usual"),
+        ),
+        (Kind::Drop, _) => (
+            "Much less traffic",
+            format!("All {counted} {} at ", is("are", "were")),
+            percent(ratio),
+            text(" of their usual rate"),
+        ),
+        (Kind::HotReads, _) => {
+            ("Many more reads", none(), name, format!(" {} {share} of all reads{on}", is("has", "had")))
+        }
+        (Kind::Costly, _) if found.is_table() => (
+            "Large reads",
+            format!("Clients {} ", is("scan", "scanned")),
+            name,
+            format!(": {}", found.amount(found.rate)),
+        ),
+        (Kind::Costly, _) => {
+            ("Large reads", none(), name, format!(" {} {share} of the nodes' time{on}", is("takes", "took")))
+        }
+        (Kind::Conflicts, _) => (
+            "Write conflicts",
+            none(),
+            format!("{} writes", number(found.rate)),
+            format!(" per second {} with others", is("collide", "collided")),
+        ),
+        (Kind::Errors, _) => {
+            ("Clients get errors", none(), share, format!(" of all {name} requests{on} {}", is("fail", "failed")))
+        }
+        (Kind::ScriptsOnFollower, _) => (
+            "Scripts fail",
+            format!("Clients {} scripts to ", is("send", "sent")),
+            listed(&found.evidence.nodes),
+            text(", and not to the leader"),
+        ),
+        (Kind::Slow, _) => ("Slow", format!("Clients {} longer for ", is("wait", "waited")), name, none()),
+        (Kind::SlowTail, _) => (
+            "Some are slow",
+            text("Some "),
+            name,
+            format!(" requests {} {}", is("take", "took"), found.amount(found.rate)),
+        ),
+        (Kind::LeaderSkew, _) => (
+            "One busy leader",
+            none(),
+            found.leader.clone().unwrap_or_default(),
+            format!(" {} {share} of all writes", is("handles", "handled")),
+        ),
+        (Kind::LeadersApart, _) => {
+            let fail = if found.severity == Severity::Info {
+                is("would fail", "would have failed")
+            } else {
+                is("fail", "failed")
+            };
+            ("Wrong leader", format!("Redis writes {fail} on "), name, none())
+        }
+        (
+            Kind::NodeSlow
+            | Kind::NodeDown
+            | Kind::NodeBehind
+            | Kind::RaftQueue
+            | Kind::CompactionDebt
+            | Kind::Elections,
+            _,
+        ) => store_headline(found),
     };
-    let end = end(finding, if is_cut { "was still so" } else { "ended" }, newest);
-    let is_one_key = finding.shape == Some(Shape::OneKey) && finding.kind == Kind::HotRange;
-    let key = finding.top_keys.first().filter(|_| is_one_key);
-    let key = key.map(|key| if key.is_empty() { elastickv::EMPTY } else { key });
-    let key = key.map(|key| format!(" Most of it is one key: {}.", cut(key, MAX_KEY)));
-    let leader = finding.leader.as_ref().filter(|_| finding.kind != Kind::LeaderSkew);
-    let leader = leader.map(|leader| format!(" Leader: {}.", text::escape(leader)));
-    // Only keys that the reader may not see have no name.
-    let is_hidden = finding.kind == Kind::HotKey && finding.top_keys.is_empty();
-    let hidden = is_hidden.then(|| " To see which key, sign in with an access key that has full access.".to_owned());
-    [Some(what), Some(end), key, leader, hidden].into_iter().flatten().collect()
+    Headline { title: title.to_owned(), before, subject, after }
 }
 
-/// For example: "All writes rose from 12/s to 2,855/s at 11:52 UTC and are still high". `newest` is the end of the newest window.
-pub(super) fn change(finding: &Finding, what: &str, newest: i64) -> String {
-    let [before, now] = [finding.usual_rate, finding.rate].map(|rate| per_second(rate, finding.series));
-    let (rose, high) = if finding.kind == Kind::Drop { ("fell", "low") } else { ("rose", "high") };
-    let still = if finding.until_unix_ms.is_none() { format!(" and are still {high}") } else { String::new() };
-    format!("{what} {rose} from {before} to {now} at {}{still}", time(finding.since_unix_ms, newest))
-}
-
-/// For example: " This ended at 12:00 UTC." Nothing while it lasts.
-pub(super) fn end(finding: &Finding, ended: &str, newest: i64) -> String {
-    finding.until_unix_ms.map_or_else(String::new, |until| format!(" This {ended} at {}.", time(until, newest)))
+fn store_headline(found: &Found) -> (&'static str, String, String, String) {
+    let (name, is, none) = (found.short_name(), found.tense("is", "was"), String::new());
+    match found.kind {
+        Kind::NodeDown => ("A node is down", none, name, format!(" {} answer", found.tense("does not", "did not"))),
+        Kind::NodeSlow if found.leader.as_ref() == Some(&found.name) => {
+            ("A slow node", "The leader ".into(), name, format!(" {is} slow"))
+        }
+        Kind::NodeSlow => ("A slow node", none, name, format!(" {is} slow")),
+        Kind::NodeBehind => ("A node is behind", none, name, format!(" {is} {} behind", found.amount(found.rate))),
+        Kind::RaftQueue => ("A full Raft queue", "The Raft queue of ".into(), name, format!(" {is} full")),
+        Kind::CompactionDebt => {
+            ("Compaction debt", none, name, format!(" {is} {} behind with compaction", found.amount(found.rate)))
+        }
+        _ => (
+            "Repeated elections",
+            none.clone(),
+            "The leader".into(),
+            format!(" {} again and again", found.tense("changes", "changed")),
+        ),
+    }
 }
 
 /// What happened, in a few words for a list: "0/s → 42/s  writes to session:9106". The numbers come first, because names can be
 /// long.
-pub(crate) fn brief(finding: &Finding) -> String {
-    let [before, now] = [finding.usual_rate, finding.rate].map(|rate| per_second(rate, finding.series));
-    let (what, to) = (nouns(finding.series).0, preposition(finding.series));
-    let place = if finding.name.is_empty() { &place_of(&finding.start, &finding.end) } else { &finding.name };
-    match finding.kind {
-        Kind::HotKey | Kind::HotRange | Kind::Moving => format!("{before} → {now}  {what} {to} {place}"),
-        Kind::Surge | Kind::Drop => format!("{before} → {now}  all {what}"),
-        Kind::Scan => format!("{now}  one pass through {place}"),
-        Kind::LeaderSkew => {
-            format!("{} of all {what}  {}", percent(finding.share), finding.leader.as_deref().unwrap_or("one node"))
+pub(crate) fn brief(found: &Found) -> String {
+    let [before, now] = [found.usual_rate, found.rate].map(|rate| per_second(rate, found.series));
+    let is_stored = found.series == Series::Writes && found.unit == Measure::StoredWrites.unit();
+    let (what, to) = (if is_stored { "stored writes" } else { nouns(found.series).0 }, preposition(found.series));
+    let place = if found.name.is_empty() { &place_of(&found.start, &found.end) } else { &found.name };
+    match (found.kind, &found.headline) {
+        (Kind::HotKey | Kind::HotRange | Kind::Moving, _) => format!("{before} → {now}  {what} {to} {place}"),
+        (Kind::Surge | Kind::Drop, _) => format!("{before} → {now}  all {what}"),
+        (Kind::Scan, _) => format!("{now}  one pass through {place}"),
+        (Kind::LeaderSkew, _) => {
+            format!("{} of all {what}  {}", percent(found.share), found.leader.as_deref().unwrap_or("one node"))
         }
-        Kind::LeadersApart => format!("Redis writes failed on {place}"),
-        Kind::HotReads => format!("{before} → {now}  reads: {place}"),
-        Kind::Errors => format!("{before} → {now}  errors of {place}"),
-        Kind::Slow => format!("{place} was slow"),
+        (Kind::LeadersApart, _) => format!("Redis writes failed on {place}"),
+        (Kind::HotReads, _) => format!("{before} → {now}  reads: {place}"),
+        (Kind::Errors, _) => format!("{before} → {now}  errors of {place}"),
+        (Kind::Slow, _) => format!("{place} was slow"),
+        (_, Some(Headline { before, subject, after, .. })) => format!("{before}{subject}{after}"),
+        (kind, None) => format!("{kind}  {place}"),
     }
-}
-
-fn skew(finding: &Finding, groups: &[u64], at: &str) -> String {
-    let leader = finding.leader.as_deref().unwrap_or("One node");
-    let groups: Vec<String> = groups.iter().map(u64::to_string).collect();
-    let (last, others) = groups.split_last().map_or(("", &[][..]), |(last, others)| (last, others));
-    let share = percent(finding.share);
-    format!(
-        "{} leads Raft groups {} and {last}, with {share} of all writes, since {at}. This alone slows nothing down.",
-        text::escape(leader),
-        others.join(", ")
-    )
-}
-
-/// A Redis key looks like any other word, so the sentence says that it is one.
-fn the_key(finding: &Finding, subject: Option<Subject>) -> String {
-    let name = cut(&finding.name, MAX_NAME);
-    let is_clear = matches!(
-        subject.and_then(|subject| subject.kind),
-        Some(elastickv::Kind::Item | elastickv::Kind::Object | elastickv::Kind::Queue)
-    );
-    if is_clear || finding.name.starts_with("the ") || finding.top_keys.is_empty() {
-        name
-    } else {
-        format!("the key {name}")
-    }
-}
-
-/// What everybody may know who may see the heat map: the range, but no key in it.
-pub(crate) fn name_of_range(finding: &Finding) -> String {
-    // The nodes' own metrics have these names, too.
-    if matches!(finding.kind, Kind::HotReads | Kind::Errors | Kind::Slow) {
-        return finding.name.clone();
-    }
-    let label = match &finding.bucket_ids[..] {
-        [row] => row.parse::<RowName>().ok().and_then(|row| row.label),
-        _ => None,
-    };
-    let is_range = !finding.bucket_ids.is_empty();
-    let what = elastickv::range_name(label.as_deref(), &finding.start, &finding.end).filter(|_| is_range);
-    let range = what.map_or_else(|| place_of(&finding.start, &finding.end), str::to_owned);
-    if finding.kind == Kind::HotKey { format!("one key in {range}") } else { range }
-}
-
-/// What findings call the range from `start` to before `end`.
-pub(crate) fn place_of(start: &[u8], end: &[u8]) -> String {
-    let is_open = (start.is_empty(), end.is_empty());
-    let [start, end] = [start, end].map(|key| cut(&text::key(key), MAX_KEY));
-    match is_open {
-        (true, true) => "all keys".to_owned(),
-        (true, false) => format!("the keys before {end}"),
-        (false, true) => format!("the keys from {start} on"),
-        (false, false) => format!("{start}–{end}"),
-    }
-}
-
-/// The first letters, and `…` if there are more.
-pub(crate) fn cut(key: &str, length: usize) -> String {
-    match key.char_indices().nth(length) {
-        Some((cut, _)) => format!("{}…", &key[..cut]),
-        None => key.to_owned(),
-    }
-}
-
-/// What was counted, in the middle and at the start of a sentence.
-pub(crate) fn nouns(series: Series) -> (&'static str, &'static str) {
-    match series {
-        Series::Reads => ("reads", "Reads"),
-        Series::Writes => ("writes", "Writes"),
-        Series::ReadBytes => ("bytes read", "Bytes read"),
-        Series::WriteBytes => ("bytes written", "Bytes written"),
-    }
-}
-
-pub(crate) fn preposition(series: Series) -> &'static str {
-    if series.is_write() { "to" } else { "from" }
-}
-
-pub(crate) fn percent(share: f64) -> String {
-    format!("{}%", (permille(share) + 5) / 10)
-}
-
-/// `12/s`, `2,855/s`, `0.4/s` or `1.5 MB/s`.
-pub(crate) fn per_second(rate: f64, series: Series) -> String {
-    if matches!(series, Series::Reads | Series::Writes) {
-        return format!("{}/s", number(rate));
-    }
-    let units = [(1e9, "GB"), (1e6, "MB"), (1e3, "kB"), (1.0, "B")];
-    let (size, unit) = units.into_iter().find(|(size, _)| rate >= *size).unwrap_or((1.0, "B"));
-    format!("{} {unit}/s", number(rate / size))
-}
-
-/// With one decimal below 10, and with commas from 1,000 on.
-pub(crate) fn number(value: f64) -> String {
-    if value < 9.95 {
-        let text = format!("{value:.1}");
-        return text.strip_suffix(".0").map_or(text.clone(), str::to_owned);
-    }
-    text::thousands(&format!("{value:.0}"))
-}
-
-/// All texts about findings are in UTC.
-pub(crate) fn utc(unix_ms: i64) -> Zoned {
-    Timestamp::from_millisecond(unix_ms).unwrap_or_default().to_zoned(TimeZone::UTC)
-}
-
-/// Only the time if it is the day of the newest window.
-pub(crate) fn time(unix_ms: i64, newest: i64) -> String {
-    let [time, newest] = [unix_ms, newest].map(utc);
-    let format = if time.date() == newest.date() { "%H:%M UTC" } else { "%H:%M UTC on %Y-%m-%d" };
-    time.strftime(format).to_string()
 }

@@ -9,8 +9,8 @@ use prometheus_client::{
 use url::{Url, form_urlencoded::byte_serialize};
 
 use crate::{
-    findings::{Finding, cut, name_of_range, utc},
-    query::Findings,
+    findings::{Found, cut, name_of_range, utc},
+    query::Assessment,
     text::escape,
 };
 
@@ -32,16 +32,19 @@ pub(crate) struct Naming {
 /// Names and values.
 type Labels<const N: usize> = [(&'static str, String); N];
 
-pub(super) fn register(findings: &Findings, naming: &Naming, registry: &mut Registry) {
+pub(super) fn register(findings: &Assessment, naming: &Naming, registry: &mut Registry) {
     let lasting = || findings.findings.iter().filter(|finding| finding.until_unix_ms.is_none());
     let count = Family::<Labels<3>, Gauge>::default();
     registry.register("findings", "What is unusual now; findings that have ended don't count", count.clone());
     for finding in lasting() {
         count.get_or_create(&labels(finding)).inc();
     }
-    // One alert for each incident is enough. But if the finding that explains others has ended, they need their own.
-    let explained =
-        |finding: &&Finding| finding.part_of.as_ref().is_none_or(|cause| lasting().all(|other| other.id() != *cause));
+    // One alert for each incident is enough. But a symptom needs its own if its cause has ended, or if that is of a kind for which
+    // earlier alert rules have none.
+    let explained = |finding: &&Found| {
+        let alerts_for_it = |cause: &Found| cause.kind.is_released() || !finding.kind.is_released();
+        lasting().all(|other| finding.part_of != Some(other.id()) || !alerts_for_it(other))
+    };
     let named = Family::<Labels<7>, Gauge<f64, AtomicU64>>::default();
     let help = "Each incident that lasts, with its name; the value is its share of the series, from 0 to 1";
     registry.register("finding_share", help, named.clone());
@@ -60,7 +63,7 @@ pub(super) fn register(findings: &Findings, naming: &Naming, registry: &mut Regi
     }
 }
 
-fn labels(finding: &Finding) -> Labels<3> {
+fn labels(finding: &Found) -> Labels<3> {
     [
         ("kind", finding.kind.to_string()),
         ("severity", finding.severity.to_string()),
@@ -69,7 +72,7 @@ fn labels(finding: &Finding) -> Labels<3> {
 }
 
 impl Naming {
-    fn labels(&self, finding: &Finding) -> Labels<7> {
+    fn labels(&self, finding: &Found) -> Labels<7> {
         let [kind, severity, series] = labels(finding);
         let name =
             if self.user_keys && !finding.name.is_empty() { finding.name.clone() } else { name_of_range(finding) };

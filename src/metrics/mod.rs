@@ -28,7 +28,7 @@ pub use crate::{http::Connections, nodes::CallResult};
 use crate::{
     nodes::{MemberSource, Usage},
     process_limits::CONNECTIONS,
-    query::FindingsAnswer,
+    query::Assessment,
     recorder::SourceState,
     text::escape,
 };
@@ -84,7 +84,7 @@ pub struct Current {
     /// Which nodes tell their metrics and their hot keys.
     pub(crate) node_sources: Vec<SourceState>,
     /// What is unusual.
-    pub(crate) findings: Option<Arc<FindingsAnswer>>,
+    pub(crate) findings: Option<Arc<Assessment>>,
     /// How the metrics name it.
     pub(crate) naming: Naming,
 }
@@ -287,7 +287,7 @@ impl Current {
                 .set((*needs_attention).into());
         }
         if let Some(findings) = &self.findings {
-            findings::register(&findings.unusual, &self.naming, registry);
+            findings::register(findings, &self.naming, registry);
         }
     }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 #[cfg(test)]
 use crate::matrix::RowMeta;
 use crate::{
-    elastickv::{Command, Outcome, Requests, Scope, is_passed_on},
+    elastickv::{Command, Outcome, Requests, Scope, is_passed_on, is_request},
     matrix::{Table, to_f64},
     text::listed,
 };
@@ -27,8 +27,10 @@ const LIMITS: [u32; 15] = [
 
 /// How long requests took, milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq)]
+#[expect(clippy::struct_field_names, reason = "each number has its unit")]
 pub(crate) struct Latency {
     pub(crate) median_ms: f64,
+    pub(crate) p90_ms: f64,
     pub(crate) p99_ms: f64,
 }
 
@@ -183,6 +185,20 @@ impl Commands {
         all
     }
 
+    /// How many of the wanted requests one node has counted in each column.
+    pub(crate) fn counts_at(&self, node: &str, is_wanted: impl Fn(&Requests) -> bool) -> Vec<u64> {
+        let mut all = vec![0; self.ends().len()];
+        for row in self.rows.iter().filter(|row| row.node == node && is_wanted(&row.requests)) {
+            all.iter_mut().zip(self.counts_of(row.place)).for_each(|(sum, count)| *sum += count);
+        }
+        all
+    }
+
+    /// The times of all requests at one node for which clients wait.
+    pub(crate) fn times_at(&self, node: &str) -> Times<'_> {
+        self.times_of(|row| row.node == node && is_request(&row.requests.command), false)
+    }
+
     /// The times of this command. With a node, only those of the clients that asked it.
     pub(crate) fn times(&self, command: &Command, node: Option<&str>) -> Times<'_> {
         self.times_on(command, |other| node.is_none_or(|node| node == other))
@@ -191,17 +207,23 @@ impl Commands {
     /// The times of this command on the wanted nodes. One that waits for data has none.
     pub(crate) fn times_on(&self, command: &Command, is_wanted: impl Fn(&str) -> bool) -> Times<'_> {
         let has_times = !command.waits_for_data();
+        self.times_of(
+            |row| has_times && is_wanted(&row.node) && command.includes(&row.requests),
+            command.is_passed_on(),
+        )
+    }
+
+    fn times_of(&self, is_wanted: impl Fn(&Row) -> bool, passes_on: bool) -> Times<'_> {
         let mut nodes: BTreeMap<&str, Vec<(usize, &[u64])>> = BTreeMap::new();
-        for row in self.rows.iter().filter(|_| has_times).filter(|row| is_wanted(&row.node)) {
+        for row in self.rows.iter().filter(|row| is_wanted(row)) {
             if let Scope::Redis(limit) | Scope::DynamoDb(limit) = row.requests.scope
                 && row.requests.outcome == Outcome::Done
-                && command.includes(&row.requests)
             {
                 let limit = LIMITS.partition_point(|known| *known < limit);
                 nodes.entry(&row.node).or_default().push((limit, self.counts_of(row.place)));
             }
         }
-        Times { nodes: nodes.into_values().collect(), passes_on: command.is_passed_on() }
+        Times { nodes: nodes.into_values().collect(), passes_on }
     }
 }
 
@@ -234,7 +256,7 @@ impl Times<'_> {
         for counts in nodes {
             all.iter_mut().zip(counts).for_each(|(sum, count)| *sum += count);
         }
-        Some(Latency { median_ms: quantile(&all, 0.5)?, p99_ms: quantile(&all, 0.99)? })
+        Some(Latency { median_ms: quantile(&all, 0.5)?, p90_ms: quantile(&all, 0.9)?, p99_ms: quantile(&all, 0.99)? })
     }
 }
 

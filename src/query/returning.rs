@@ -12,14 +12,13 @@ use jiff::{Timestamp, ToSpan, tz::TimeZone};
 
 use crate::{
     elastickv::{Requests, unwrapped},
-    findings::{EARLY_OR_LATE_MS, Every, Finding, Found, Habit, Kind, Returns, Severity},
+    findings::{AnyKind as Kind, DAY_MS, EARLY_OR_LATE_MS, Every, Found, Returns, Severity, count, typical},
     history::{Counted, History, Rows, Wanted, is_key},
-    matrix::{MAX_ROWS, RowMeta, Table, to_f64},
+    matrix::{MAX_ROWS, RowMeta, Table},
     text,
 };
 
 const MINUTE_MS: i64 = 60_000;
-const DAY_MS: i64 = 24 * 60 * MINUTE_MS;
 /// How many days or weeks before say whether it is a habit. If it paused for so many of them, it is the same habit: many jobs
 /// don't run at the weekend.
 const HABITS: [(Every, i64, i64); 2] = [(Every::Day, 6, 6), (Every::Week, 4, 1)];
@@ -38,17 +37,9 @@ const MIN_PREFIX: usize = 3;
 const CLOCKS: [&str; 4] =
     ["UTC0", "CET-1CEST,M3.5.0,M10.5.0/3", "EST5EDT,M3.2.0,M11.1.0", "AEST-10AEDT,M10.1.0,M4.1.0/3"];
 
-/// What was found, divided into what comes each day or week, and everything else.
-pub(super) fn divide(history: Option<&History>, all: Vec<Found>, now_ms: i64) -> (Vec<Finding>, Vec<Habit>) {
-    let (mut others, mut returning) = (Vec::new(), Vec::new());
-    for found in all {
-        match history.and_then(|history| Past::new(history, &found, now_ms)?.returns()) {
-            Some((returns, always)) => returning.push(Habit { finding: found.finding, returns, always }),
-            None if found.is_daily => {}
-            None => others.push(found.finding),
-        }
-    }
-    (others, returning)
+/// How often a finding comes, and whether it did not miss a day (or a week) lately. `None` if it is not a habit.
+pub(super) fn returns(history: &History, found: &Found, now_ms: i64) -> Option<(Returns, bool)> {
+    Past::new(history, found, now_ms)?.returns()
 }
 
 /// The same time on other days.
@@ -66,9 +57,9 @@ struct Past<'a> {
 impl<'a> Past<'a> {
     /// `None` if this can't be a habit, or if the history does not have it.
     fn new(history: &'a History, found: &'a Found, now_ms: i64) -> Option<Self> {
-        let finding = &found.finding;
+        let finding = found;
         let kinds = [Kind::HotKey, Kind::HotRange, Kind::Moving, Kind::Surge, Kind::Drop, Kind::HotReads];
-        if !kinds.contains(&finding.kind) || finding.severity != Severity::Warning {
+        if !kinds.contains(&finding.kind) || finding.severity != Severity::Warning || finding.evidence.limit.is_some() {
             return None;
         }
         let length_ms = finding.until_unix_ms.unwrap_or(now_ms) - finding.since_unix_ms;
@@ -115,7 +106,7 @@ impl<'a> Past<'a> {
         while let Some(earlier) = (first + 1..=first + 1 + pause).rev().find(has_come) {
             first = earlier;
         }
-        let first_unix_ms = self.found.finding.since_unix_ms - first * days * DAY_MS;
+        let first_unix_ms = self.found.since_unix_ms - first * days * DAY_MS;
         Some((Returns { every, first_unix_ms }, missed == 0))
     }
 
@@ -130,7 +121,7 @@ impl<'a> Past<'a> {
     }
 
     fn read_change_before(&self, days: i64) -> Option<f64> {
-        let since = Timestamp::from_millisecond(self.found.finding.since_unix_ms).ok()?;
+        let since = Timestamp::from_millisecond(self.found.since_unix_ms).ok()?;
         let before = |clock: &&str| since.to_zoned(TimeZone::posix(clock).ok()?).checked_sub(days.days()).ok();
         if since.as_millisecond() - days * DAY_MS >= self.now_ms {
             return None;
@@ -143,7 +134,7 @@ impl<'a> Past<'a> {
     /// By how much the affected traffic rose (or fell, for a drop) at about this time, per millisecond. `None` if that is not
     /// recorded.
     fn change_at(&self, since: i64) -> Option<f64> {
-        let finding = &self.found.finding;
+        let finding = self.found;
         // A day of it tells enough.
         let length_ms = self.length_ms.min(DAY_MS);
         let prefix = common_prefix(self.found).filter(|_| finding.series.is_write());
@@ -178,11 +169,9 @@ impl<'a> Past<'a> {
         if before.is_empty() || during.len() < columns {
             return None;
         }
-        let mut before = before.to_vec();
-        before.sort_by(f64::total_cmp);
-        let usual = before[before.len() / 2];
+        let usual = typical(before);
         let sign = if finding.kind == Kind::Drop { -1.0 } else { 1.0 };
-        let change = |some: &[f64]| some.iter().map(|count| sign * (count - usual)).sum::<f64>();
+        let change = |some: &[f32]| some.iter().map(|count| sign * f64::from(count - usual)).sum::<f64>();
         let most = during.windows(columns).map(change).max_by(f64::total_cmp);
         #[expect(clippy::cast_precision_loss, reason = "a rate need not be exact")]
         most.map(|most| most / length_ms.max(step_ms) as f64)
@@ -197,23 +186,22 @@ fn is_read_of(name: &str, row: &RowMeta) -> bool {
 
 /// How the names of the affected keys begin. `None` if they are not known, or have nothing in common.
 fn common_prefix(found: &Found) -> Option<String> {
-    let (first, others) = found.hot_keys.split_first()?;
+    let (first, others) = found.evidence.hot_keys.split_first()?;
     let is_same =
         |length: usize| others.iter().all(|key| key.as_bytes().get(..length) == first.as_bytes().get(..length));
     let length = (0..=first.len()).rev().find(|&length| first.is_char_boundary(length) && is_same(length))?;
     let prefix = &first[..length];
     // New keys have other times or numbers every day.
-    let stable =
-        if found.finding.kind == Kind::Moving { prefix.split(|c: char| c.is_ascii_digit()).next()? } else { prefix };
+    let stable = if found.kind == Kind::Moving { prefix.split(|c: char| c.is_ascii_digit()).next()? } else { prefix };
     (stable.len() >= MIN_PREFIX || others.is_empty()).then(|| stable.to_owned())
 }
 
 /// The sum of these rows in each column.
-fn sums(table: &Table, is_wanted: impl Fn(&RowMeta) -> bool) -> Vec<f64> {
+fn sums(table: &Table, is_wanted: impl Fn(&RowMeta) -> bool) -> Vec<f32> {
     let mut sums = vec![0.0; table.ends.len()];
     for (row, _) in table.rows.iter().enumerate().filter(|(_, meta)| is_wanted(meta)) {
         for (sum, value) in sums.iter_mut().zip(table.counts(row)) {
-            *sum += to_f64(*value);
+            *sum += count(*value);
         }
     }
     sums
@@ -226,7 +214,7 @@ mod tests {
     use super::*;
     use crate::{
         config,
-        findings::{Background, Input, Traffic, find_with, returning},
+        findings::{Background, Input, Search, Traffic},
         matrix::{Note, Series},
     };
 
@@ -283,7 +271,7 @@ mod tests {
             "usual_rate": 1.7, "raft_group_id": null, "leader": null, "shape": null, "top_keys": [], "summary": "",
             "advice": [],
         });
-        (Found::from(serde_json::from_value::<Finding>(finding).unwrap()), since + 3 * MINUTE_MS)
+        (serde_json::from_value(finding).unwrap(), since + 3 * MINUTE_MS)
     }
 
     /// How often the job of the last day comes, how many days ago it came first, and whether it never missed.
@@ -291,7 +279,7 @@ mod tests {
         let start = unix_ms(start);
         let (_folder, history) = recorded(start, days, 5, job);
         let (found, now_ms) = hot_range(start, days, job);
-        let since = found.finding.since_unix_ms;
+        let since = found.since_unix_ms;
         let (returns, always) = Past::new(&history, &found, now_ms)?.returns()?;
         Some((returns.every, (since - returns.first_unix_ms) / DAY_MS, always))
     }
@@ -319,7 +307,7 @@ mod tests {
             let (_folder, history) = recorded(start, days, 5, job);
             for day in first..days {
                 let (mut found, _) = hot_range(start, day + 1, job);
-                found.finding.until_unix_ms = Some(found.finding.since_unix_ms + 30 * MINUTE_MS);
+                found.until_unix_ms = Some(found.since_unix_ms + 30 * MINUTE_MS);
                 let (returns, _) = Past::new(&history, &found, start + days * DAY_MS).unwrap().returns().unwrap();
                 let since = start + first * DAY_MS + 120 * MINUTE_MS;
                 assert_eq!((returns.every, returns.first_unix_ms), (Every::Day, since), "day {day} of {days}");
@@ -366,17 +354,16 @@ mod tests {
         let start = unix_ms(MONDAY);
         let (_folder, history) = recorded(start, 8, 24, |_| Some((120, 9000)));
         let now_ms = start + 8 * DAY_MS;
-        // If somebody asks for a week, the search itself sees what comes each day.
         for days in [1, 8] {
             let wanted = Wanted { from_unix_ms: Some(now_ms - days * DAY_MS), ..Wanted::all(Counted::Writes, now_ms) };
             let answer = history.store().answer(&wanted, Rows::All, &mut ()).unwrap();
             let merged = answer.table.to_merged(Series::Writes, answer.step_ms, usize::MAX);
             let input = Input { series: vec![Traffic::from(&merged)], ..Input::default() };
-            let found = find_with(&input, &mut Background::default());
-            let (others, habits) = divide(Some(&history), found, now_ms);
+            let mut search = Search::new(Background::default());
+            search.add(&input);
+            let (others, returning) = search.finish(|_| true, |found| super::returns(&history, found, now_ms));
             let others: Vec<_> = others.iter().map(|finding| (finding.kind, &finding.bucket_ids[..])).collect();
             assert_eq!(others, [(Kind::HotRange, &["c".to_owned()][..])], "{days} days");
-            let returning = returning(habits, MINUTE_MS);
             let text = "Every day at 02:00 UTC, since 23 November: writes to a–b rise to 150/s for 30 minutes, 91% of all writes.";
             assert_eq!(returning.iter().map(|one| &one.finding.summary[..]).collect::<Vec<_>>(), [text], "{days} days");
             let latest = start + 7 * DAY_MS + 120 * MINUTE_MS;
@@ -390,12 +377,12 @@ mod tests {
         let (start, job): (_, Job) = (unix_ms(MONDAY), |_| Some((120, 9000)));
         let (_folder, history) = recorded(start, 5, 5, job);
         let (found, now_ms) = hot_range(start, 5, job);
-        let is_habit = |change: fn(Finding) -> Finding| {
-            let found = Found::from(change(found.finding.clone()));
+        let is_habit = |change: fn(Found) -> Found| {
+            let found = change(found.clone());
             Past::new(&history, &found, now_ms).and_then(|past| past.returns()).is_some()
         };
-        assert!(is_habit(|finding| Finding { kind: Kind::Surge, bucket_ids: Vec::new(), ..finding }));
+        assert!(is_habit(|finding| Found { kind: Kind::Surge, bucket_ids: Vec::new(), ..finding }));
         // This range has always been quiet.
-        assert!(!is_habit(|finding| Finding { bucket_ids: vec!["b".to_owned()], ..finding }));
+        assert!(!is_habit(|finding| Found { bucket_ids: vec!["b".to_owned()], ..finding }));
     }
 }

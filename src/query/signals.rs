@@ -8,6 +8,7 @@ use super::{
     matrix::{NotReserved, read, read_wanted},
 };
 use crate::{
+    findings::{Metrics, measures},
     history::{Answer, BYTES_PER_CELL, Counted, History, Wanted, is_key},
     matrix::MAX_ROWS,
     node_metrics::Commands,
@@ -117,6 +118,12 @@ impl RecordedMetrics {
             health: Health::new(health.table, health.rows_dropped > 0),
             memory: vec![commands.1, memory],
         })
+    }
+
+    /// What the rules of findings need, and the memory for it.
+    pub(super) fn for_findings(self, is_past: bool) -> (Metrics, Vec<Memory>) {
+        let signals = self.signals(&Selection { measures: measures(), ..Selection::of((None, None)) });
+        (Metrics { signals, commands: self.commands, is_past }, self.memory)
     }
 
     pub(super) fn signals(&self, wanted: &Selection) -> Signals {

@@ -16,6 +16,7 @@ mod recording;
 mod simulation;
 mod sources;
 mod state;
+mod warnings;
 
 use std::{
     mem,
@@ -37,6 +38,7 @@ use self::{
     ranges::{KnownWindows, NotRecorded, WINDOWS_AT_ONCE, due, record, step_to_record},
     sources::Sources,
     state::{Duty, Failed, FindingsFrom, MAX_PAUSE, PAUSE_AFTER_ERROR, State, pause_until_next},
+    warnings::Warnings,
 };
 pub(crate) use self::{
     recording::{NodeMetrics, Recording},
@@ -48,7 +50,7 @@ use crate::{
     history::{BYTES_PER_CELL, CutOff, History, HistoryError, Store},
     matrix::Series,
     nodes::{AskedFor, Context, Deadline, Node, Own, Snapshot},
-    query::{FINDINGS_PATH, FindingsAnswer, FindingsQuery, cluster_findings},
+    query::{Assessment, EarlierDays, FINDINGS_PATH, FindingsQuery, cluster_findings},
     replication::{Recorders, copy_from, copy_hot_keys, share_notes},
     session::Role,
     text::listed,
@@ -69,6 +71,8 @@ pub(crate) struct Recorder {
     /// Which nodes tell their metrics and their hot keys.
     pub(crate) sources: Sources,
     learning: Arc<Learning>,
+    pub(crate) earlier: EarlierDays,
+    logged: Mutex<Warnings>,
 }
 
 impl Recorder {
@@ -91,12 +95,12 @@ impl Recorder {
     }
 
     /// What was unusual a minute ago. `None` if nothing is recorded.
-    pub(crate) fn findings(&self) -> Option<Arc<FindingsAnswer>> {
+    pub(crate) fn findings(&self) -> Option<Arc<Assessment>> {
         self.state().findings.clone()
     }
 
     /// The same, but not if it is older than a few windows.
-    pub(crate) fn recent_findings(&self) -> Option<Arc<FindingsAnswer>> {
+    pub(crate) fn recent_findings(&self) -> Option<Arc<Assessment>> {
         self.state().recent_findings(Timestamp::now())
     }
 
@@ -126,6 +130,7 @@ impl Recorder {
         drop(before);
         self.history.store(None);
         self.learning.forget();
+        self.earlier.forget().await;
         let shown = Recording { dir: folder.clone(), ..Recording::default() };
         let Some(folder) = folder else { return self.state().opened(shown, None) };
         let opened = async {
@@ -288,23 +293,39 @@ impl Recorder {
             return;
         }
         let Ok(context) = asking(own).await else { return };
-        let found = cluster_findings(&context, Some(history), FindingsQuery::default(), true).await.ok();
+        let found = self.search(&context, history).await;
         self.state().searched(found);
+        self.log_warnings(own);
+    }
+
+    async fn search(&self, context: &Context, history: &Arc<History>) -> Option<Assessment> {
+        let found = cluster_findings(context, (Some(history), &self.earlier), FindingsQuery::default(), true);
+        Box::pin(found).await.ok().map(Assessment::without_baselines)
+    }
+
+    fn log_warnings(&self, own: &Own) {
+        let Some(findings) = self.findings() else { return };
+        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        for (level, line) in logged.update(&findings, own.snapshot.additions.metrics_user_keys) {
+            log::log!(level, "{line}");
+        }
     }
 
     /// Takes the findings of another daemon, to spare the nodes. Returns whether this one must search itself.
     async fn copy_findings(&self, own: &Own) -> bool {
         let found = self.recorders().ask_for_own(own, None, FINDINGS_PATH, AskedFor::Daemon).await;
-        self.state().copied_findings(found, Timestamp::now())
+        let searches = self.state().copied_findings(found, Timestamp::now());
+        self.log_warnings(own);
+        searches
     }
 
     /// What is unusual at this moment, for people. The other findings can be from the window before. `None` if nothing is recorded.
-    pub(crate) async fn findings_now(&self, own: &Own) -> Option<Arc<FindingsAnswer>> {
+    pub(crate) async fn findings_now(&self, own: &Own) -> Option<Arc<Assessment>> {
         let (history, recorders, own_ms) = (self.history()?, self.recorders(), self.recorded_ms());
         let found = if recorders.have_longer(own_ms) {
             recorders.ask_for_own(own, own_ms, FINDINGS_PATH, AskedFor::Caller).await
         } else if let Ok(context) = asking(own).await {
-            cluster_findings(&context, Some(&history), FindingsQuery::default(), true).await.ok()
+            self.search(&context, &history).await
         } else {
             None
         };

@@ -15,7 +15,7 @@ use jiff::Timestamp;
 use super::{commands::Counting, recording::Recording};
 use crate::{
     history::Fingerprint,
-    query::FindingsAnswer,
+    query::Assessment,
     replication::{Copying, Obstacle, Other, Recorders},
 };
 
@@ -52,7 +52,7 @@ pub(super) struct State {
     /// The requests that nodes have counted since they were asked before.
     pub(super) growth: Counting,
     /// What is unusual now, for the metrics.
-    pub(super) findings: Option<Arc<FindingsAnswer>>,
+    pub(super) findings: Option<Arc<Assessment>>,
     /// There is a new window, and we have not looked for findings since.
     findings_due: bool,
     /// Another daemon had no findings the last time, so this one searches itself if that is still so.
@@ -269,12 +269,12 @@ impl State {
 
     /// How long the nodes' windows are, as far as known.
     pub(super) fn window(&self) -> Duration {
-        let step_ms = self.findings.as_ref().and_then(|findings| u64::try_from(findings.unusual.step_ms?).ok());
+        let step_ms = self.findings.as_ref().and_then(|findings| u64::try_from(findings.step_ms?).ok());
         step_ms.map_or(PAUSE_AFTER_ERROR, Duration::from_millis)
     }
 
     /// The findings, unless they are older than a few windows.
-    pub(super) fn recent_findings(&self, now: Timestamp) -> Option<Arc<FindingsAnswer>> {
+    pub(super) fn recent_findings(&self, now: Timestamp) -> Option<Arc<Assessment>> {
         self.findings.clone().filter(|known| age(known, now) < 3 * self.window().max(FINDINGS_PAUSE))
     }
 
@@ -292,7 +292,7 @@ impl State {
     }
 
     /// Another daemon was asked for its findings. Returns whether this one must search itself.
-    pub(super) fn copied_findings(&mut self, found: Option<FindingsAnswer>, now: Timestamp) -> bool {
+    pub(super) fn copied_findings(&mut self, found: Option<Assessment>, now: Timestamp) -> bool {
         // A daemon that has just begun to record has none before its next window.
         let searches = found.is_none() && self.has_waited;
         self.has_waited = found.is_none();
@@ -301,7 +301,7 @@ impl State {
     }
 
     /// If no node has answered, the next round tries it again.
-    pub(super) fn searched(&mut self, found: Option<FindingsAnswer>) {
+    pub(super) fn searched(&mut self, found: Option<Assessment>) {
         self.findings_due = found.is_none();
         self.findings = found.map(Arc::new);
     }
@@ -312,8 +312,8 @@ pub(super) fn pause_until_next(rest: Duration, step: Duration) -> Duration {
     if rest.is_zero() { step / PART_OF_WINDOW } else { rest }
 }
 
-fn age(findings: &FindingsAnswer, now: Timestamp) -> Duration {
-    now.duration_since(findings.unusual.generated_at).unsigned_abs()
+fn age(findings: &Assessment, now: Timestamp) -> Duration {
+    now.duration_since(findings.generated_at).unsigned_abs()
 }
 
 #[cfg(test)]

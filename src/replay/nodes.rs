@@ -120,8 +120,8 @@ fn matrix(node: &Node, windows: Range<usize>, query: &Query, now: i64) -> String
 
 fn hot_keys(node: &Node, window: usize, query: &Query) -> Option<String> {
     let label = query.get("label").map_or("", String::as_str);
-    let start = format!(r#"{{"route_id":{},"#, query["route_id"]);
-    let lists = node.hot_keys[window].iter().filter(|list| list.get().starts_with(&start));
+    let route = format!(r#""route_id":{},"#, query["route_id"]);
+    let lists = node.hot_keys[window].iter().filter(|list| list.get().contains(&route));
     let mut lists = lists.map(|list| serde_json::from_str::<Value>(list.get()).unwrap());
     let mut list = lists.find(|list| list["label"].as_str().unwrap_or_default() == label)?;
     let [keys, counts] = ["keys", "counts"].map(|name| list.as_object_mut().unwrap().remove(name).unwrap());

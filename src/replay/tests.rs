@@ -8,16 +8,18 @@ use crate::matrix::to_f64;
 /// So many windows tell the findings what is usual.
 const USUAL: i64 = 8;
 
-fn names(scenario: &Scenario, warning: Option<&Value>) -> bool {
-    let summary = warning.and_then(|warning| warning["summary"].as_str());
-    summary.is_some_and(|summary| scenario.names.iter().all(|name| summary.contains(name)))
+/// Whether the first warnings name what has happened. Each key that was hot may have its own.
+fn names(scenario: &Scenario, warnings: &[Value]) -> bool {
+    let first = warnings.iter().take(scenario.clients.len().max(1));
+    let said: String = first.filter_map(|warning| warning["summary"].as_str()).collect();
+    !said.is_empty() && scenario.names.iter().all(|name| said.contains(name))
 }
 
 #[test]
 fn a_hot_key_of_a_real_application_is_recorded_and_named() {
     let (apps, replay) = (Recording::apps(), Replay::of(Recording::apps(), "limiter", USUAL));
     let warnings = replay.warnings();
-    assert!(names(apps.scenario("limiter"), warnings.first()), "{warnings:?}");
+    assert!(names(apps.scenario("limiter"), &warnings), "{warnings:?}");
     assert_eq!(warnings[0]["leader"], "n2");
     assert_eq!(replay.get("matrix?by=pattern")["column_measured"].as_array().unwrap().last().unwrap(), true);
     assert_eq!(replay.get("commands")["nodes"], serde_json::json!(["n1", "n2", "n3"]));
@@ -48,34 +50,31 @@ fn the_rates_of_hot_keys_are_those_that_their_clients_have_counted() {
     }
 }
 
-/// Prints each scenario, and returns those whose first warning at their end names them.
+/// Prints each scenario and all findings, and returns the scenarios whose first warnings at their end name them.
 fn play_all(recording: &'static Recording) -> Vec<&'static str> {
     let (replay, mut named) = (Replay::new(recording, 0, ""), Vec::new());
     for scenario in &recording.scenarios {
-        replay.play_until(scenario.from_unix_ms);
-        let is_new = |warning: &Value| {
-            warning["since_unix_ms"].as_i64().unwrap() > scenario.from_unix_ms - 2 * recording.step_ms()
-        };
-        let (stood, mut first, mut last) = (replay.warnings(), None, None);
-        while let Some(now) = replay.next_window(scenario.to_unix_ms) {
-            // To search takes most of the time.
-            if first.is_none() || now + recording.step_ms() > scenario.to_unix_ms {
-                last = replay.warnings().into_iter().find(is_new);
-                first = first.or(last.clone().map(|warning| ((now - scenario.from_unix_ms) / 1000, warning)));
-            }
-        }
-        named.extend(names(scenario, last.as_ref()).then_some(&*scenario.name));
+        // The clients of some have stopped a few seconds before their end.
+        replay.play_until(scenario.to_unix_ms - 4000);
+        let mut warnings = replay.warnings();
+        warnings.retain(|it| it["since_unix_ms"].as_i64().unwrap() > scenario.from_unix_ms - 2 * recording.step_ms());
+        named.extend(names(scenario, &warnings).then_some(&*scenario.name));
         println!("{}{}", scenario.name, if named.last() == Some(&&*scenario.name) { ": named" } else { "" });
         for clients in &scenario.clients {
             let rate = replay.rate(&clients.keys, &recording.during(scenario));
             let error = 100.0 * (rate / clients.rate - 1.0);
             println!("    {}: clients counted {}/s, recorded {rate:.1}/s ({error:+.0}%)", clients.keys, clients.rate);
         }
-        let first = first.map(|(seconds, warning)| (format!("after {seconds} s"), warning));
-        let before = stood.into_iter().map(|warning| ("before".to_owned(), warning));
-        for (when, warning) in before.chain(first).chain(last.map(|warning| ("at the end".to_owned(), warning))) {
-            println!("    {when}: {}", warning["summary"].as_str().unwrap());
+        for warning in &warnings {
+            println!("    {}", warning["summary"].as_str().unwrap());
         }
+    }
+    for found in replay.get("findings")["findings"].as_array().unwrap().iter().rev() {
+        let since = found["since_unix_ms"].as_i64().unwrap();
+        let is_then = |it: &&Scenario| (it.from_unix_ms - 2 * recording.step_ms()..it.to_unix_ms).contains(&since);
+        let scenario = recording.scenarios.iter().find(is_then).map_or("BETWEEN SCENARIOS", |scenario| &scenario.name);
+        let part = if found["part_of"].is_null() { "" } else { "part of it: " };
+        println!("{scenario}: {part}{}", found["summary"].as_str().unwrap());
     }
     for row in replay.get("matrix?by=pattern")["rows"].as_array().unwrap() {
         let values: Vec<_> = row["values"].as_array().unwrap().iter().map(|count| count.as_f64().unwrap()).collect();
@@ -89,8 +88,11 @@ fn play_all(recording: &'static Recording) -> Vec<&'static str> {
 #[ignore = "takes minutes; run it with `make replay`"]
 fn all_of_the_applications() {
     let named = play_all(Recording::apps());
-    for scenario in ["limiter", "batches", "plain", "flood", "noscript"] {
-        assert!(named.contains(&scenario), "{scenario} is not named");
+    // Nodes don't tell which key is read, and have no metrics for the reads of S3.
+    let can_be_named =
+        |scenario: &&Scenario| !scenario.names.is_empty() && !["stampede", "s3-get"].contains(&&*scenario.name);
+    for scenario in Recording::apps().scenarios.iter().filter(can_be_named) {
+        assert!(named.contains(&&*scenario.name), "{} is not named", scenario.name);
     }
 }
 
@@ -101,8 +103,7 @@ fn all_of_the_drill() {
     const WRITES: usize = 13;
     let drill = Recording::drill();
     let named = play_all(drill);
-    // A known miss: the findings are silent about the partition in this recording.
-    for scenario in drill.scenarios[..WRITES].iter().filter(|scenario| scenario.name != "dynamodb partition") {
+    for scenario in &drill.scenarios[..WRITES] {
         assert!(named.contains(&&*scenario.name), "{} is not named", scenario.name);
     }
 }

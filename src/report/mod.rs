@@ -12,11 +12,11 @@ use std::sync::Arc;
 
 use self::story::Story;
 use crate::{
-    findings::{Finding, Kind, Severity},
-    history::{Counted, History, UserNote},
-    matrix::{InvalidQuery, MAX_ROWS, MatrixQuery, Series, first},
+    findings::{AnyKind as Kind, Found, Severity},
+    history::{History, UserNote},
+    matrix::{InvalidQuery, MatrixQuery, Series, first},
     nodes::Context,
-    query::{Asked, FindingsAnswer, FindingsQuery, Looked, look, read, recorded_commands},
+    query::{Asked, Assessment, FindingsQuery, Looked, look, recorded_commands},
     questions::NoMatrix,
 };
 
@@ -36,7 +36,7 @@ pub(crate) struct ReportQuery {
     pub(crate) is_picture: bool,
 }
 
-/// The parts of [`Finding::id`].
+/// The parts of [`Found::id`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Wanted {
     kind: Kind,
@@ -58,11 +58,11 @@ impl Wanted {
     }
 
     /// The nearest one. Later windows can show that a hot range is one hot key, so the kind may be another one.
-    fn find<'a>(&self, all: &'a [Finding]) -> Option<&'a Finding> {
-        let is_there = |finding: &&Finding| self.bucket_id.as_ref().is_none_or(|id| finding.bucket_ids.contains(id));
-        let is_same = |finding: &&Finding| finding.kind == self.kind && finding.series == self.series;
+    fn find<'a>(&self, all: &'a [Found]) -> Option<&'a Found> {
+        let is_there = |finding: &&Found| self.bucket_id.as_ref().is_none_or(|id| finding.bucket_ids.contains(id));
+        let is_same = |finding: &&Found| finding.kind == self.kind && finding.series == self.series;
         let Some(since) = self.since_unix_ms else { return all.iter().filter(is_there).find(is_same) };
-        let shift = |finding: &&Finding| finding.since_unix_ms.abs_diff(since);
+        let shift = |finding: &&Found| finding.since_unix_ms.abs_diff(since);
         let near = || all.iter().filter(is_there).filter(|finding| shift(finding) <= SHIFT_MS.unsigned_abs());
         let same = near().filter(is_same).min_by_key(shift);
         same.or_else(|| near().filter(|_| self.bucket_id.is_some()).min_by_key(shift))
@@ -98,12 +98,12 @@ impl ReportQuery {
     }
 
     /// The finding, if it is one of these.
-    pub(crate) fn find(&self, FindingsAnswer { unusual, returning, .. }: &FindingsAnswer) -> Option<Finding> {
+    pub(crate) fn find(&self, all: &Assessment) -> Option<Found> {
         let Some(wanted) = &self.wanted else {
-            return unusual.incidents().find(|finding| finding.severity == Severity::Warning).cloned();
+            return all.incidents().find(|finding| finding.severity == Severity::Warning).cloned();
         };
-        let returning: Vec<_> = returning.iter().map(|one| one.finding.clone()).collect();
-        wanted.find(&unusual.findings).or_else(|| wanted.find(&returning)).cloned()
+        let returning: Vec<_> = all.returning.iter().map(|one| one.finding.clone()).collect();
+        wanted.find(&all.findings).or_else(|| wanted.find(&returning)).cloned()
     }
 }
 
@@ -111,7 +111,7 @@ impl ReportQuery {
 pub(crate) async fn report(
     context: &Context,
     history: Option<&Arc<History>>,
-    (finding, all): (Finding, FindingsAnswer),
+    (finding, all): (Found, Assessment),
     notes: Option<Vec<UserNote>>,
     (is_picture, may_see_keys): (bool, bool),
 ) -> Result<String, NoMatrix> {
@@ -119,7 +119,7 @@ pub(crate) async fn report(
     const AROUND: i64 = 15;
     const MAX_AROUND_MS: i64 = 2 * 3_600_000;
     let now_ms = context.snapshot.clock().now_ms();
-    let step_ms = all.unusual.step_ms.unwrap_or(60_000);
+    let step_ms = all.step_ms.unwrap_or(60_000);
     let until = finding.until_unix_ms.unwrap_or(now_ms);
     let around = ((until - finding.since_unix_ms) / 2).min(MAX_AROUND_MS).max(AROUND * step_ms);
     let (from, to) = (finding.since_unix_ms - around, until.saturating_add(around));
@@ -127,18 +127,15 @@ pub(crate) async fn report(
     let query = MatrixQuery { series: finding.series, from_unix_ms, to_unix_ms, ..MatrixQuery::default() };
     let Looked { merged: traffic, leaders, events, coverage, _memory, .. } =
         look(context, history, query, Asked::All).await?;
-    let (mut keys, mut commands) = (None, None);
+    let mut commands = None;
     if let Some(history) = history {
-        keys = read(context, history, Counted::Keys, (from_unix_ms, to_unix_ms), (MAX_ROWS, 2)).await.ok();
-        keys = keys.map(|(keys, memory)| (keys.only_requests(), memory));
         // What is usual for clients is known from a longer time.
         let times = (Some(from - 30 * step_ms), to_unix_ms);
         commands = recorded_commands(context, history, times, now_ms).await.ok().flatten();
     }
-    let (keys, _keys_memory) = keys.filter(|(keys, _)| !keys.table.rows.is_empty()).unzip();
     let (commands, _commands_memory) = commands.unzip();
-    let is_then = |other: &Finding| other.since_unix_ms < to && other.until_unix_ms.is_none_or(|until| until > from);
-    let others = all.unusual.findings.into_iter().filter(is_then).collect();
+    let is_then = |other: &Found| other.since_unix_ms < to && other.until_unix_ms.is_none_or(|until| until > from);
+    let others = all.findings.into_iter().filter(is_then).collect();
     let returning = all.returning.into_iter().map(|one| one.finding).filter(is_then).collect();
     let notes = notes.map(|notes| notes.into_iter().filter(|note| (from..to).contains(&note.unix_ms)).collect());
     let by_pattern = match history.filter(|_| may_see_keys && !is_picture) {
@@ -146,13 +143,11 @@ pub(crate) async fn report(
         None => None,
     };
     let text = context.compute(move || {
-        let keys = keys.map(|keys| keys.table.to_merged(Series::Writes, keys.step_ms, usize::MAX));
         let story = Story {
             finding,
             others,
             returning,
             traffic,
-            keys,
             leaders,
             events,
             coverage,

@@ -9,14 +9,13 @@ use super::{
 };
 use crate::{
     findings::{
-        Curve, Effects, Finding, Kind, MAX_NAME, Severity, Traffic, cut, nouns, number, partial_during, per_second,
-        percent, preposition, utc,
+        AnyKind as Kind, Curve, Effects, Found, MAX_NAME, Severity, cut, nouns, per_second, percent, preposition, utc,
     },
     history::{Event, Leader, NodeEventKind, UserNote},
-    matrix::Series,
     merge::Merged,
     node_metrics::{Commands, Partial},
     query::Coverage,
+    signals::Measure,
     text::{date, escape, listed, plural},
 };
 
@@ -25,15 +24,13 @@ const WINDOWS: usize = 3;
 
 /// Everything that is known about the time of a finding.
 pub(crate) struct Story {
-    pub(crate) finding: Finding,
+    pub(crate) finding: Found,
     /// All findings of this time.
-    pub(crate) others: Vec<Finding>,
+    pub(crate) others: Vec<Found>,
     /// What comes at this time each day or each week.
-    pub(crate) returning: Vec<Finding>,
+    pub(crate) returning: Vec<Found>,
     /// The series of the finding, from some time before it until some time after it.
     pub(crate) traffic: Merged,
-    /// The recorded hot keys in the same time.
-    pub(crate) keys: Option<Merged>,
     /// Who led the Raft groups.
     pub(crate) leaders: Vec<Leader>,
     /// What happened to nodes.
@@ -83,16 +80,12 @@ impl Story {
         self.picture(&self.curve()).to_svg()
     }
 
+    /// The signal of the finding, in the time of the report.
     fn curve(&self) -> Curve {
-        let finding = &self.finding;
-        let mut curve = match (finding.kind, &self.commands) {
-            (Kind::Slow, Some(commands)) => Curve::of_times(finding, commands),
-            (Kind::HotReads | Kind::Errors, Some(commands)) => Curve::of_commands(finding, commands),
-            _ => Curve::new(finding, &Traffic::from(&self.traffic), self.keys.as_ref().map(Traffic::from).as_ref()),
-        };
-        // Commands are known from a longer time.
-        let first = self.traffic.column_unix_ms.first().copied().unwrap_or_default();
-        curve.points.retain(|point| point.end >= first);
+        let (mut curve, ends) = (Curve::clone(&self.finding.evidence.curve), &self.traffic.column_unix_ms);
+        if let Some((first, last)) = ends.first().zip(ends.last()) {
+            curve.points.retain(|point| (first..=last).contains(&&point.end));
+        }
         curve
     }
 
@@ -101,25 +94,23 @@ impl Story {
         let name = cut(&escape(&finding.name), MAX_NAME);
         let title = format!("{}, {}", upper(&title(finding, &name)), date(finding.since_unix_ms));
         let (affected, others) = match finding.kind {
-            Kind::HotKey | Kind::HotRange | Kind::Moving => {
-                let ranges = if curve.is_of_ranges { "the key ranges with " } else { "" };
-                (format!("{ranges}{name}"), Some(format!("all other {writes}")))
-            }
+            Kind::HotKey | Kind::HotRange | Kind::Moving => (name, Some(format!("all other {writes}"))),
             Kind::HotReads => (name, Some("all other reads".to_owned())),
             Kind::Errors => (format!("failed {name} requests"), Some(format!("other {name} requests"))),
             Kind::Slow => (format!("how long half of the {name} requests took at most"), None),
-            _ => (format!("all {writes}"), None),
+            Kind::LeaderSkew | Kind::Scan => (format!("these {writes}"), Some(format!("all other {writes}"))),
+            Kind::Surge | Kind::Drop => (format!("all {writes}"), None),
+            Kind::LeadersApart => ("reads and attempts to write these keys".to_owned(), None),
+            _ => {
+                (finding.evidence.measure.map_or_else(String::new, |measure| measure.as_str().replace('_', " ")), None)
+            }
         };
         let notes = self.notes.iter().flatten().map(|note| (note.unix_ms, note.text.as_str())).collect();
         Picture { curve, title, affected, others, notes, rate: Box::new(|rate| self.rate(rate)) }
     }
 
     fn rate(&self, rate: f64) -> String {
-        match self.finding.kind {
-            Kind::Slow if rate >= 1000.0 => format!("{} s", number(rate / 1000.0)),
-            Kind::Slow => format!("{} ms", number(rate)),
-            _ => per_second(rate, self.finding.series),
-        }
+        self.finding.amount(rate)
     }
 
     /// What was unusual, in a sentence.
@@ -128,13 +119,14 @@ impl Story {
         let [before, now] = [finding.usual_rate, finding.rate].map(|rate| per_second(rate, finding.series));
         let ((writes, upper), name, share) = (nouns(finding.series), code(&finding.name), percent(finding.share));
         let leader = finding.leader.as_deref().map_or_else(|| "One node".into(), text);
-        let partial = self.commands.as_ref().and_then(|commands| partial_during(commands, finding));
-        let on = text(&Partial::on(partial.as_ref()));
+        let on = text(&Partial::on(finding.evidence.partial.as_ref()));
         if self.returning.iter().any(|one| one.id() == finding.id()) {
             return format!("**{}**", text(finding.summary.trim()));
         }
         match finding.kind {
-            Kind::HotKey | Kind::HotRange | Kind::Moving if finding.severity == Severity::Info => {
+            Kind::HotKey | Kind::HotRange | Kind::Moving
+                if finding.severity == Severity::Info && !finding.evidence.is_done_before =>
+            {
                 format!("**{name} had {share} of all {writes}**, as long as there is data. So this may be normal.")
             }
             Kind::HotKey | Kind::HotRange | Kind::Moving => {
@@ -164,11 +156,12 @@ impl Story {
                 let [before, now] = [before, during].map(|points| self.rate(Curve::median(points)));
                 format!("**{name} took {now} instead of {before}{clients}.**")
             }
+            _ => format!("**{}**", text(finding.summary.trim())),
         }
     }
 
     fn when(&self, curve: &Curve) -> String {
-        let Finding { since_unix_ms, until_unix_ms, kind, .. } = self.finding;
+        let Found { since_unix_ms, until_unix_ms, kind, .. } = self.finding;
         let since = self.moment(since_unix_ms);
         let when = if let Some(until) = until_unix_ms {
             let least = if curve.parts(&self.finding).2.is_empty() { "at least " } else { "" };
@@ -189,7 +182,8 @@ impl Story {
         let Some(commands) = &self.commands else {
             return "not known, because the metrics of the nodes were not recorded then.".to_owned();
         };
-        let Some(Effects { failing, slower, are_same, partial }) = Effects::new(commands, &self.finding, usize::MAX)
+        let Some(Effects { failing, slower, are_same, has_times, partial }) =
+            Effects::new(commands, &self.finding, usize::MAX)
         else {
             return "not known, because too little is recorded of the time before it or of this time.".to_owned();
         };
@@ -199,6 +193,8 @@ impl Story {
         let all: Vec<_> = failing.chain(slower).take(5).collect();
         let noticed = match &all[..] {
             [] if self.finding.kind == Kind::Drop => "not known, because there were too few requests.".to_owned(),
+            // The nodes that are not measured can have all clients, and no node has times for S3 and SQS.
+            [] if !has_times => return "not known, because the times of these requests were not measured.".to_owned(),
             [] if are_same => "nothing. No command failed more often or took longer than before.".to_owned(),
             [] => "little. No command failed much more often, or took twice as long as before.".to_owned(),
             _ => text(&all.join(" ")),
@@ -222,13 +218,13 @@ impl Story {
         }));
         let notes = self.notes.iter().flatten();
         entries.extend(notes.map(|note| (note.unix_ms, format!("Somebody noted: {}", text(&note.text)))));
-        let is_other = |other: &&Finding| other.id() != self.finding.id();
+        let is_other = |other: &&Found| other.id() != self.finding.id();
         let others = self.others.iter().filter(is_other).filter(|other| other.severity == Severity::Warning);
         entries.extend(others.map(|other| {
             let until = other.until_unix_ms.map_or_else(String::new, |until| format!(" until {}", self.clock(until)));
             (other.since_unix_ms, format!("Also unusual from now on{until}: {}.", title(other, &code(&other.name))))
         }));
-        let usual = |one: &Finding| (one.since_unix_ms, format!("As usual. {}", text(&one.summary)));
+        let usual = |one: &Found| (one.since_unix_ms, format!("As usual. {}", text(&one.summary)));
         entries.extend(self.returning.iter().filter(is_other).map(usual));
         entries.sort_by_key(|(at, _)| *at);
         let entries = entries.iter().map(|(at, what)| format!("- **{}** {what}", self.clock(*at)));
@@ -324,10 +320,10 @@ impl Story {
     }
 
     fn sources(&self, curve: &Curve) -> String {
-        let rates = match self.finding.kind {
-            Kind::HotReads | Kind::Errors | Kind::Slow => "Rates and times are from the metrics of the nodes.",
-            _ if self.keys.is_some() && self.finding.series == Series::Writes => {
-                "Rates are requests of clients, retries included. They are estimates from what the nodes counted."
+        let rates = match self.finding.evidence.measure {
+            Some(measure) if measure.is_of_metrics() => "Rates and times are from the metrics of the nodes.",
+            Some(Measure::WriteRequests) => {
+                "Rates are requests of clients. They are estimates from the keys that nodes sample."
             }
             _ => "Rates are what the nodes counted. They can count one request several times.",
         };
@@ -362,7 +358,7 @@ impl Story {
 }
 
 /// What was unusual, in a few words.
-fn title(finding: &Finding, name: &str) -> String {
+fn title(finding: &Found, name: &str) -> String {
     let ((writes, _), to) = (nouns(finding.series), preposition(finding.series));
     match finding.kind {
         Kind::HotKey | Kind::HotRange | Kind::Moving => format!("many {writes} {to} {name}"),
@@ -374,6 +370,16 @@ fn title(finding: &Finding, name: &str) -> String {
         Kind::HotReads => format!("many reads: {name}"),
         Kind::Errors => format!("errors of {name}"),
         Kind::Slow => format!("slow {name}"),
+        Kind::SlowTail => format!("some very slow {name} requests"),
+        Kind::Costly => format!("large reads: {name}"),
+        Kind::Conflicts => "many write conflicts".to_owned(),
+        Kind::ScriptsOnFollower => "scripts that were sent to a follower".to_owned(),
+        Kind::NodeDown => format!("the outage of {name}"),
+        Kind::NodeSlow => format!("the slow node {name}"),
+        Kind::NodeBehind => format!("the lag of {name}"),
+        Kind::RaftQueue => format!("the full Raft queue of {name}"),
+        Kind::CompactionDebt => format!("the compaction debt of {name}"),
+        Kind::Elections => "repeated elections".to_owned(),
     }
 }
 

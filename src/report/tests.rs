@@ -6,8 +6,8 @@ use serde_json::json;
 use super::Story;
 use crate::{
     findings::{
-        Finding, Input, Kind, Traffic, add_commands, find,
-        tests::{MINUTE, START, cluster, merged, merged_row, normal, writes},
+        Background, Found, Input, find_with,
+        tests::{MINUTE, START, cluster, found_in_metrics, merged, merged_row, normal, writes},
     },
     history::{Event, Leader, NodeEventKind, UserNote},
     matrix::{Identities, RowMeta},
@@ -27,18 +27,17 @@ fn hot(row: usize, window: usize) -> u64 {
     }
 }
 
-fn found(traffic: &Merged) -> Finding {
-    let series = vec![Traffic::from(traffic)];
-    find(&Input { series, cluster: cluster(), ..Input::default() }).remove(0)
+fn found(traffic: &Merged) -> Found {
+    let input = Input { series: vec![traffic.into()], cluster: cluster(), ..Input::default() };
+    find_with(&input, Background::default()).remove(0)
 }
 
-fn story(finding: Finding, traffic: Merged) -> Story {
+fn story(finding: Found, traffic: Merged) -> Story {
     Story {
         finding,
         others: Vec::new(),
         returning: Vec::new(),
         traffic,
-        keys: None,
         leaders: Vec::new(),
         events: Vec::new(),
         coverage: Coverage::default(),
@@ -75,7 +74,7 @@ fn a_hot_range_has_a_picture_and_a_course() {
     let expected = "\
 # Many writes to `p0070–p0080`, 2026-12-17
 
-**Writes to `p0070–p0080` rose from 1.6/s to 200/s, 76% of all writes.** This lasted 20 minutes, from 2026-12-17 11:40 to \
+**Writes to `p0070–p0080` rose from 1.7/s to 200/s, 76% of all writes.** This lasted 20 minutes, from 2026-12-17 11:40 to \
 12:00 UTC. n2 led its Raft group (1).
 
 ```text
@@ -122,7 +121,6 @@ Times are in UTC. Those without a date are on 2026-12-17.
 #[test]
 fn what_was_not_recorded_is_not_told_as_nothing() {
     let mut traffic = writes(hot);
-    let finding = found(&traffic);
     let is_kept = |window: usize| !(48..55).contains(&window);
     let kept = (0..).zip(&traffic.column_unix_ms).filter(|(window, _)| is_kept(*window));
     traffic.column_unix_ms = kept.map(|(_, end)| *end).collect();
@@ -142,7 +140,7 @@ fn what_was_not_recorded_is_not_told_as_nothing() {
         |node: &str, gaps| json!({"node": node, "entry": null, "is_member": true, "included": true, "gaps": gaps});
     let coverage =
         serde_json::from_value(json!([node("n1", json!([])), node("n2", gaps), node("n3", json!([]))])).unwrap();
-    let text = Story { notes: None, coverage, ..story(finding, traffic) }.markdown();
+    let text = Story { notes: None, coverage, ..story(found(&traffic), traffic) }.markdown();
     for part in [
         "█???█",
         "? not recorded",
@@ -166,13 +164,11 @@ fn keys_are_named_only_if_the_finding_names_them() {
         };
         merged_row(meta, (0..100).map(counts).collect())
     };
-    let keys = merged(vec![key("p0071", &|window| hot(HOT, window)), key("p0072", &|_| 100)]);
-    let range = found(&traffic);
-    let named =
-        Finding { kind: Kind::HotKey, name: "p0071 (hash)".into(), top_keys: vec!["p0071".into()], ..range.clone() };
-    let hidden = Finding { kind: Kind::HotKey, name: "one key in p0070–p0080".into(), ..range };
-    let [named, hidden] =
-        [named, hidden].map(|finding| told(&Story { keys: Some(keys.clone()), ..story(finding, traffic.clone()) }));
+    let keys = merged(vec![key("p0071", &|window| hot(HOT, window)), key("p0072", &|_| 4000)]);
+    let [named, hidden] = [false, true].map(|hides_keys| {
+        let input = Input { series: vec![(&traffic).into()], hot_keys: Some((&keys).into()), ..Input::default() };
+        told(&story(find_with(&input, Background { hides_keys, ..Background::default() }).remove(0), traffic.clone()))
+    });
     assert!(named.contains("Writes to `p0071 (hash)` rose") && !hidden.contains("p0071"), "{named}{hidden}");
     assert_eq!(named.matches('█').count(), hidden.matches('█').count());
 }
@@ -187,8 +183,7 @@ fn errors_and_slow_commands_are_told_from_the_metrics() {
         ("n1", "redis:GET:done:5000", then(6000, 6000)),
     ]);
     let traffic = Merged { column_unix_ms: commands.ends().to_vec(), ..writes(normal) };
-    let mut findings = Vec::new();
-    add_commands(&mut findings, Some(&[]), &commands, &[], false);
+    let findings = found_in_metrics(&commands);
     let noticed = "**What clients noticed:** 33% of all GET requests failed. SET took 175 ms instead of 3.8 ms.";
     for (finding, what, scale) in [
         (&findings[0], "**33% of all `GET` requests failed:** 50/s, and 0/s before.", "150/s │"),
@@ -252,14 +247,14 @@ fn any_text_stays_text_in_markdown_and_in_the_picture() {
     let finding = found(&traffic);
     let mut story = story(finding.clone(), traffic);
     let mut tell = |[name, other]: [String; 2]| {
-        story.finding = Finding { name: name.clone(), leader: Some(other.clone()), ..finding.clone() };
+        story.finding = Found { name: name.clone(), leader: Some(other.clone()), ..finding.clone() };
         story.finding.advice.truncate(1);
         story.finding.advice[0].text = format!("Run `this` on {other}.");
         story.finding.advice[0].command = Some(format!("keyviz-fanout keys {name}"));
         let unix_ms = START + 45 * MINUTE;
         story.notes = Some(vec![UserNote { id: 1, unix_ms, text: other.clone() }]);
         story.events = vec![Event { unix_ms, node: name.clone(), what: NodeEventKind::Restarted }];
-        story.returning = vec![Finding { summary: name, since_unix_ms: unix_ms, ..finding.clone() }];
+        story.returning = vec![Found { summary: name, since_unix_ms: unix_ms, ..finding.clone() }];
         (story.markdown(), story.svg())
     };
     let (usual, mut random) = (structure(&tell(["a", "b"].map(str::to_owned)).0), fastrand::Rng::with_seed(1));

@@ -132,6 +132,10 @@ words! {
         Median = "median",
         /// The same for 99 of 100 requests.
         P99 = "p99",
+        /// How long nine of ten requests at a node took at most.
+        P90 = "p90",
+        /// Requests that read, and have succeeded.
+        ReadRequests = "read_requests",
         /// DynamoDB items that were looked at.
         ScannedItems = "scanned_items",
         /// Writes that lost against another one.
@@ -166,9 +170,11 @@ words! {
 impl Measure {
     pub(crate) fn unit(self) -> &'static str {
         match self {
-            Self::Requests | Self::Failed | Self::Unsupported | Self::WriteRequests => "requests/s",
+            Self::Requests | Self::Failed | Self::Unsupported | Self::ReadRequests | Self::WriteRequests => {
+                "requests/s"
+            }
             Self::TimeSpent => "ms/s",
-            Self::Median | Self::P99 => "ms",
+            Self::Median | Self::P90 | Self::P99 => "ms",
             Self::ScannedItems => "items/s",
             Self::WriteConflicts => "conflicts/s",
             Self::StoredWrites => "stored writes/s",
@@ -183,6 +189,11 @@ impl Measure {
         }
     }
 
+    /// Whether it is a count per second.
+    pub(crate) fn is_rate(self) -> bool {
+        self.unit().ends_with("/s")
+    }
+
     /// Whether it comes from the metrics of the nodes. The others come from their matrices and hot keys.
     pub(crate) fn is_of_metrics(self) -> bool {
         !matches!(
@@ -193,7 +204,7 @@ impl Measure {
 
     /// Keys are sampled, and nodes count times only between limits.
     fn certainty(self) -> Certainty {
-        let is_estimated = matches!(self, Self::WriteRequests | Self::Median | Self::P99);
+        let is_estimated = matches!(self, Self::WriteRequests | Self::Median | Self::P90 | Self::P99);
         if is_estimated { Certainty::Estimated } else { Certainty::Measured }
     }
 }
@@ -234,6 +245,11 @@ pub(crate) struct Signals {
 }
 
 impl Signals {
+    /// The end of the last column, Unix milliseconds.
+    pub(crate) fn newest_unix_ms(&self) -> Option<i64> {
+        self.signals.first()?.points().last().map(|(end, _)| end)
+    }
+
     pub(crate) fn find(&self, subject: &Subject, measure: Measure) -> Option<&Signal> {
         self.signals.iter().find(|signal| signal.subject == *subject && signal.measure == measure)
     }

@@ -7,7 +7,7 @@ use std::{
 
 use super::{Measure, Point, Selection, Signal, Signals, Subject, SubjectKind, Timeline, rows::Row};
 use crate::{
-    elastickv::{Command, Outcome, Requests, Scope},
+    elastickv::{Command, Outcome, Requests, Scope, reads_data},
     matrix::{Table, sum, to_f64},
     node_metrics::Commands,
 };
@@ -15,8 +15,9 @@ use crate::{
 const OF_NODES: [Measure; 6] =
     [Measure::Up, Measure::Leads, Measure::Behind, Measure::RaftQueue, Measure::RaftQueueFull, Measure::CompactionDebt];
 
-const OF_CLUSTER: [Measure; 7] = [
+const OF_CLUSTER: [Measure; 8] = [
     Measure::Requests,
+    Measure::ReadRequests,
     Measure::Failed,
     Measure::Unsupported,
     Measure::TimeSpent,
@@ -111,6 +112,7 @@ impl Both<'_> {
         let tables: BTreeSet<_> = self.commands.tables().collect();
         let mut used: Vec<_> = tables.into_iter().map(|table| Subject::Table { table: table.to_owned() }).collect();
         used.extend(self.commands.all().into_iter().map(Subject::Command));
+        all.extend(self.commands.nodes().map(|id| (Subject::Node { id: id.to_owned() }, Measure::P90)));
         for row in self.health.rows.keys() {
             match row {
                 Row::Member(id) => all.extend(OF_NODES.map(|measure| (Subject::Node { id: id.clone() }, measure))),
@@ -124,7 +126,11 @@ impl Both<'_> {
                 Subject::Command(it) if !it.waits_for_data() => &[Measure::TimeSpent, Measure::Median, Measure::P99],
                 _ => &[],
             };
-            let measures = [Measure::Requests, Measure::Failed].iter().chain(times);
+            let may_read = !matches!(&subject, Subject::Command(it) if !reads_data(&it.name));
+            let measures = [Measure::Requests, Measure::Failed]
+                .iter()
+                .chain(may_read.then_some(&Measure::ReadRequests))
+                .chain(times);
             all.extend(measures.map(|measure| (subject.clone(), *measure)));
         }
         all
@@ -148,6 +154,8 @@ impl Both<'_> {
         let points = match (&subject, measure) {
             (Subject::Command(command), Measure::Median | Measure::P99) => self.times(command, measure),
             (_, Measure::Requests | Measure::Failed) => self.requests(&subject, measure),
+            (_, Measure::ReadRequests) => self.counted(&subject, Requests::are_reads),
+            (Subject::Node { id }, Measure::P90) => self.times_at(id),
             _ => self.tallied(&subject, measure),
         };
         self.timeline.signal(subject, measure, |column| points[column])
@@ -165,7 +173,7 @@ impl Both<'_> {
                 Measure::Elections => to_f64(self.health.new_terms(column, step_ms).unwrap_or(sum)),
                 // Counts are per second, but microseconds per millisecond are milliseconds per second already.
                 Measure::TimeSpent => to_f64(sum) / to_f64(known_ms),
-                _ if measure.unit().ends_with("/s") => to_f64(sum) * 1000.0 / to_f64(known_ms),
+                _ if measure.is_rate() => to_f64(sum) * 1000.0 / to_f64(known_ms),
                 _ => to_f64(sum) / to_f64(known_ms),
             };
             let point = Point::counted(value, lacking.is_some_and(|lacking| lacking[column] > 0))?;
@@ -177,20 +185,19 @@ impl Both<'_> {
     /// Each series can only be too low: `health` if a node has answered late or an older daemon has recorded, and `commands` in a
     /// wide column with a gap or an election. So the higher one counts.
     fn requests(&self, subject: &Subject, measure: Measure) -> Vec<Option<Point>> {
-        let counts =
-            self.counts(subject, |requests| measure == Measure::Requests || requests.outcome == Outcome::Failed);
-        let counted = |at: usize| Point::counted(self.timeline.per_second(counts[at]), self.lacks_a_node[at]);
-        let both = self.tallied(subject, measure).into_iter().zip(&self.in_commands);
-        both.map(|(tallied, column)| match (tallied, column.and_then(counted)) {
+        let counted =
+            self.counted(subject, |requests| measure == Measure::Requests || requests.outcome == Outcome::Failed);
+        let both = self.tallied(subject, measure).into_iter().zip(counted);
+        both.map(|both| match both {
             (Some(tallied), Some(counted)) => Some(Point { value: tallied.value.max(counted.value), ..tallied }),
             (tallied, counted) => tallied.or(counted),
         })
         .collect()
     }
 
-    /// The wanted requests of a subject in each column of the series `commands`.
-    fn counts(&self, subject: &Subject, is_wanted: impl Fn(&Requests) -> bool) -> Vec<u64> {
-        self.commands.counts(|requests| {
+    /// The wanted requests of a subject, by the series `commands`.
+    fn counted(&self, subject: &Subject, is_wanted: impl Fn(&Requests) -> bool) -> Vec<Option<Point>> {
+        let counts = self.commands.counts(|requests| {
             let is_of_subject = match (subject, &requests.scope) {
                 (Subject::Table { table }, Scope::Table(other)) => table == other,
                 (Subject::Command(command), _) => command.includes(requests),
@@ -198,7 +205,15 @@ impl Both<'_> {
                 _ => false,
             };
             is_of_subject && is_wanted(requests)
-        })
+        });
+        let counted = |at: usize| Point::counted(self.timeline.per_second(counts[at]), self.lacks_a_node[at]);
+        self.in_commands.iter().map(|column| counted((*column)?)).collect()
+    }
+
+    fn times_at(&self, node: &str) -> Vec<Option<Point>> {
+        let times = self.commands.times_at(node);
+        let point = |at: usize| Some(Point { value: times.latency(at..at + 1)?.p90_ms, is_partial: false });
+        self.in_commands.iter().map(|column| point((*column)?)).collect()
     }
 
     fn times(&self, command: &Command, measure: Measure) -> Vec<Option<Point>> {

@@ -1,17 +1,14 @@
 //! What is unusual, as text.
 
-use std::{
-    collections::BTreeSet,
-    io::{self, Write},
-};
+use std::io::{self, Write};
 
 use jiff::Timestamp;
 
 use super::text::{ago, clock, date, shorten, some_of, wrap};
 use crate::{
     elastickv::EMPTY,
-    findings::{Finding, Returning, Severity, brief},
-    query::{Findings, FindingsAnswer, Restarts},
+    findings::{Found, Habit, Severity, brief},
+    query::{Assessment, Findings, FindingsAnswer, Restarts},
     text::escape,
 };
 
@@ -37,22 +34,18 @@ pub struct Options {
 /// Each finding as a sentence, then its keys and what helps. The most important one comes first, and those that have ended are
 /// a line each.
 pub fn render(answer: &Findings, width: usize, now: Timestamp, out: &mut impl Write) -> io::Result<()> {
-    let answer = FindingsAnswer {
-        unusual: answer.clone(),
-        returning: Vec::new(),
-        missing_nodes: BTreeSet::new(),
-        restarts: None,
-    };
-    render_with(&answer, &Options { width, now, is_terminal: false, is_past: false }, out)
+    render_all(&answer.into(), &Options { width, now, is_terminal: false, is_past: false }, out)
 }
 
 /// Like [`render`], in the order and detail that the reader needs, with restarts of nodes, and with what comes each day or week.
-pub fn render_with(
-    FindingsAnswer { unusual: answer, returning, missing_nodes, restarts }: &FindingsAnswer,
-    options: &Options,
-    out: &mut impl Write,
-) -> io::Result<()> {
-    let is_whole = |finding: &&Finding| options.is_past || finding.until_unix_ms.is_none();
+pub fn render_with(answer: &FindingsAnswer, options: &Options, out: &mut impl Write) -> io::Result<()> {
+    render_all(&answer.into(), options, out)
+}
+
+/// The same for all kinds that the daemon knows.
+pub(crate) fn render_all(answer: &Assessment, options: &Options, out: &mut impl Write) -> io::Result<()> {
+    let Assessment { returning, missing_nodes, restarts, .. } = answer;
+    let is_whole = |finding: &&Found| options.is_past || finding.until_unix_ms.is_none();
     let (whole, ended): (Vec<_>, Vec<_>) = answer.incidents().partition(is_whole);
     let mut blocks = Vec::new();
     if !answer.complete {
@@ -66,13 +59,8 @@ pub fn render_with(
     blocks.extend(whole.iter().map(|finding| describe(finding, options)));
     let restarted = restarts.as_ref().map(restarted);
     if whole.is_empty() {
-        let what = if restarted.is_some() || !missing_nodes.is_empty() {
-            "Nothing else is unusual"
-        } else {
-            "Nothing unusual"
-        };
-        let nothing = format!("{what}{}.", if ended.is_empty() { "" } else { " now" });
-        blocks.push(restarted.into_iter().chain([nothing]).collect::<Vec<_>>().join("\n"));
+        let nothing = nothing(answer, !ended.is_empty(), options);
+        blocks.push(restarted.into_iter().chain(nothing).collect::<Vec<_>>().join("\n"));
     } else {
         blocks.extend(restarted);
     }
@@ -85,6 +73,22 @@ pub fn render_with(
     writeln!(out, "{}", blocks.join("\n\n"))
 }
 
+/// The lines that say that nothing lasts, or that nobody knows.
+fn nothing(answer: &Assessment, has_ended: bool, options: &Options) -> Vec<String> {
+    const UNCOUNTED: &str = "Nodes don't count which key is read, and have no times for S3 and SQS. If the store is slow all the same, \
+        run `sudo keyviz-fanout clients` on the leader.";
+    let what =
+        if answer.restarts.is_some() || !answer.missing_nodes.is_empty() { "Nothing else is" } else { "Nothing" };
+    let first = format!("{what} unusual{}.", if has_ended { " now" } else { "" });
+    let paragraphs = match &answer.quiet {
+        None => vec![first],
+        Some(quiet) if !quiet.known => vec![quiet.text.clone()],
+        Some(_) if options.is_past => vec![first],
+        Some(quiet) => vec![first, format!("{} {UNCOUNTED}", quiet.text)],
+    };
+    paragraphs.iter().flat_map(|text| wrap(&escape(text), options.width)).collect()
+}
+
 /// Which nodes restarted, and when.
 pub(super) fn restarted(Restarts { nodes, summary, .. }: &Restarts) -> String {
     let logs = if nodes.len() == 1 { "Its log says" } else { "Their logs say" };
@@ -95,7 +99,7 @@ fn time(unix_ms: i64) -> Timestamp {
     Timestamp::from_millisecond(unix_ms).unwrap_or_default()
 }
 
-fn describe(finding: &Finding, &Options { width, now, .. }: &Options) -> String {
+fn describe(finding: &Found, &Options { width, now, .. }: &Options) -> String {
     let mut lines = vec![match (finding.severity, finding.until_unix_ms) {
         (Severity::Warning, None) => format!("WARNING, since {}", ago(time(finding.since_unix_ms), now)),
         (Severity::Info, None) => "For your information".to_owned(),
@@ -116,7 +120,7 @@ fn describe(finding: &Finding, &Options { width, now, .. }: &Options) -> String 
 }
 
 /// What nobody has to look at, in a sentence each.
-fn expected(returning: &[&Returning], width: usize) -> String {
+fn expected(returning: &[&Habit], width: usize) -> String {
     let mut lines = vec!["Comes each day or week:".to_owned()];
     for one in returning {
         let wrapped = wrap(&escape(&one.finding.summary), width.saturating_sub(INDENT));
@@ -126,7 +130,7 @@ fn expected(returning: &[&Returning], width: usize) -> String {
 }
 
 /// A line for each finding that has ended: when, and what.
-fn list(newest: &Finding, ended: &[&Finding], &Options { width, now, .. }: &Options) -> String {
+fn list(newest: &Found, ended: &[&Found], &Options { width, now, .. }: &Options) -> String {
     // Only the time if it is today.
     let minute = |unix_ms: i64| {
         let is_today = date(unix_ms) == date(now.as_millisecond());

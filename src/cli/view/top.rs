@@ -10,10 +10,10 @@ use super::{
     text::{ago, clock, fit, rate, shorten, span, to_f64, wrap},
 };
 use crate::{
-    findings::{Advice, Returning},
+    findings::Advice,
     matrix::sum,
     patterns::shortened,
-    query::{Findings, Restarts},
+    query::{Assessment, Findings},
     text::{escape, listed},
 };
 
@@ -61,16 +61,15 @@ pub(crate) struct Extras {
     pub(crate) times: Vec<(String, f64)>,
     /// The nodes on which these times were measured. `None`: on all.
     pub(crate) times_of: Option<Vec<String>>,
-    /// What comes each day or each week.
-    pub(crate) returning: Vec<Returning>,
-    pub(crate) restarts: Option<Restarts>,
+    /// All that the daemon has found. [`Look`] has only the released kinds.
+    pub(crate) assessment: Option<Assessment>,
     pub(crate) about: About,
 }
 
 /// The same as [`lines`], with more.
 pub(crate) fn lines_with(
     look: &Look,
-    Extras { times, times_of, returning, restarts, about }: &Extras,
+    Extras { times, times_of, assessment, about }: &Extras,
     problem: Option<&str>,
     (width, height): (usize, usize),
     now: Timestamp,
@@ -85,9 +84,13 @@ pub(crate) fn lines_with(
     lines.extend(problem.into_iter().flat_map(str::lines).map(|line| (Style::Warning, escape(line).into_owned())));
     let missing = look.matrix.fanout.iter().flat_map(missing_nodes);
     lines.extend(missing.map(|line| (Style::Warning, line)));
-    lines.extend(findings(&look.findings, restarts.as_ref(), width, now));
-    let lasting =
-        returning.iter().map(|one| &one.finding).filter(|one| one.until_unix_ms.is_none() && one.part_of.is_none());
+    let answer = assessment.clone().unwrap_or_else(|| (&look.findings).into());
+    lines.extend(findings(&answer, width, now));
+    let lasting = answer
+        .returning
+        .iter()
+        .map(|one| &one.finding)
+        .filter(|one| one.until_unix_ms.is_none() && one.part_of.is_none());
     lines.extend(lasting.flat_map(|one| wrapped(Style::Plain, &one.summary, "·", width)));
     // The hottest rows must stay visible. Two lines below them are usual, and patterns need more.
     let hints = hints(&look.matrix, about);
@@ -126,9 +129,11 @@ fn hottest(answer: &Answer, column: usize) -> impl Iterator<Item = &Row> {
     answer.hottest(&columns).into_iter().filter(move |row| !answer.is_bookkeeping(row, &columns))
 }
 
-fn findings(answer: &Findings, restarts: Option<&Restarts>, width: usize, now: Timestamp) -> Vec<(Style, String)> {
-    let restarted =
-        restarts.map_or_else(Vec::new, |restarts| wrapped(Style::Title, &restarted(restarts), "↻", width).collect());
+fn findings(answer: &Assessment, width: usize, now: Timestamp) -> Vec<(Style, String)> {
+    let restarted = answer
+        .restarts
+        .as_ref()
+        .map_or_else(Vec::new, |restarts| wrapped(Style::Title, &restarted(restarts), "↻", width).collect());
     let urgent: Vec<_> = answer.incidents().filter(|finding| finding.is_urgent()).collect();
     if urgent.is_empty() {
         let ended = answer.incidents().find_map(|finding| Some((finding.until_unix_ms?, finding)));
@@ -137,7 +142,8 @@ fn findings(answer: &Findings, restarts: Option<&Restarts>, width: usize, now: T
             (Style::Hint, format!("Ended {}: {}", ago(until, now), escape(&finding.summary)))
         });
         let nothing = if restarted.is_empty() { "Nothing unusual now." } else { "Nothing else is unusual now." };
-        return restarted.into_iter().chain([(Style::Plain, nothing.to_owned())]).chain(ended).collect();
+        let nothing = answer.quiet.as_ref().filter(|quiet| !quiet.known).map_or(nothing, |quiet| &quiet.text);
+        return restarted.into_iter().chain([(Style::Plain, escape(nothing).into_owned())]).chain(ended).collect();
     }
     let mut lines = Vec::new();
     for (nth, finding) in urgent.into_iter().enumerate() {

@@ -104,6 +104,8 @@ fn any_additions() -> impl Strategy<Value = Additions> {
         node_metrics_url,
         node_metrics_token_file: None,
         record,
+        ignored: patterns.clone(),
+        limits: patterns.iter().map(|pattern| crate::config::Limit { pattern: pattern.clone(), rate: 5 }).collect(),
         patterns,
     })
 }
@@ -243,6 +245,6 @@ fn within_bounds(config: &Config) -> bool {
         && fanout.peers.iter().all(|peer| plain(&peer.url))
         && local.node().is_none_or(plain)
         && (local.node().is_some() || !fanout.peers.is_empty())
-        && auth.mode != AuthMode::Mint
+        && (auth.mode != AuthMode::Mint || auth.signing_key_file.is_some())
         && step
 }

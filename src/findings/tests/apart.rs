@@ -51,10 +51,9 @@ fn led(leaders: [&str; 2], since: Option<usize>) -> (Cluster, Background) {
     (cluster, background)
 }
 
-fn apart(reads: &Merged, (cluster, mut background): (Cluster, Background)) -> Vec<Finding> {
-    let found = find_with(&Input { series: vec![reads.into()], cluster, ..Input::default() }, &mut background);
-    let found = found.into_iter().map(|found| found.finding);
-    found.filter(|finding| finding.kind == Kind::LeadersApart).collect()
+fn apart(reads: &Merged, (cluster, background): (Cluster, Background)) -> Vec<Finding> {
+    let found = find_with(&Input { series: vec![reads.into()], cluster, ..Input::default() }, background);
+    crate::findings::released(&found).into_iter().filter(|finding| finding.kind == Kind::LeadersApart).collect()
 }
 
 #[test]
@@ -170,11 +169,11 @@ fn failed_writes_are_not_shown_as_something_else() {
         row.values = (0..WINDOWS).map(|window| change(&row.meta.bucket_id, window)).collect();
     }
     writes.rows.iter_mut().filter(|row| row.meta.bucket_id != "u").for_each(|row| row.values.fill(60));
-    let kinds = |(cluster, mut background)| -> Vec<Kind> {
+    let kinds = |(cluster, background)| -> Vec<AnyKind> {
         let input = Input { series: vec![(&reads).into(), (&writes).into()], cluster, ..Input::default() };
-        find_with(&input, &mut background).iter().map(|found| found.finding.kind).collect()
+        find_with(&input, background).iter().map(|found| found.kind).collect()
     };
-    assert_eq!(kinds(led(["n1", "n2"], Some(90))), [Kind::LeadersApart]);
+    assert_eq!(kinds(led(["n1", "n2"], Some(90))), [AnyKind::LeadersApart]);
     let together = kinds(led(["n1", "n1"], Some(90)));
-    assert!(together.contains(&Kind::Drop), "{together:?}");
+    assert!(together.contains(&AnyKind::Drop), "{together:?}");
 }

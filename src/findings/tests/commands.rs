@@ -1,23 +1,9 @@
 //! What the commands of clients tell.
 
-use crate::{
-    findings::{Finding, Kind, add_commands, add_effects},
-    node_metrics::Commands,
-};
-
-/// 40 quiet minutes, then 10 others.
-fn then(before: u64, after: u64) -> Vec<u64> {
-    [vec![before; 40], vec![after; 10]].concat()
-}
-
-fn found(commands: &Commands) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    add_commands(&mut findings, Some(&[]), commands, &[], false);
-    findings
-}
+use super::{found_in_metrics as found, *};
 
 fn summaries(commands: &Commands) -> Vec<String> {
-    found(commands).into_iter().map(|finding| finding.summary).collect()
+    found(commands).into_iter().filter(|found| found.part_of.is_none()).map(|found| found.summary).collect()
 }
 
 #[test]
@@ -28,11 +14,11 @@ fn hot_reads_name_the_table_or_the_command() {
             ("n1", "table:GetItem:done:inventory", then(1200, after)),
         ])
     };
-    let text = "Reads of table inventory rose from 20/s to 900/s at 00:40 UTC and are still high: 100% of all reads.";
+    let text = "Reads of table inventory rose from 20/s to 900/s at 00:40 UTC and are still high: 100% of all reads. Clients wait no longer than before.";
     assert_eq!(summaries(&table(54_000)), [text]);
     assert_eq!(summaries(&table(3000)), [""; 0]);
     let redis = Commands::of(&[("n1", "redis:GET:done:1000", then(600, 12_000))]);
-    let text = "Reads with GET rose from 10/s to 200/s at 00:40 UTC and are still high: 100% of all reads.";
+    let text = "Reads with GET rose from 10/s to 200/s at 00:40 UTC and are still high: 100% of all reads. Clients wait no longer than before.";
     assert_eq!(summaries(&redis), [text]);
 }
 
@@ -56,17 +42,35 @@ fn slow_commands_are_a_finding_if_nothing_explains_them() {
     let fast_then_slow =
         |node| [(node, "redis:SET:done:5000", then(6000, 0)), (node, "redis:SET:done:250000", then(0, 6000))];
     let all = Commands::of(&fast_then_slow("n1"));
-    let text = "SET has taken 175 ms instead of 3.8 ms since 00:40 UTC, and no key is hot.";
+    let text = "SET has taken 175 ms instead of 3.8 ms since 00:40 UTC.";
     assert_eq!(summaries(&all), [text]);
-    let others = ("n2", "redis:SET:done:5000", then(3000, 3000));
-    let one = Commands::of(&[fast_then_slow("n1").to_vec(), vec![others]].concat());
-    assert_eq!(found(&one)[0].leader.as_deref(), Some("n1"));
-    // A hot key says more.
-    let mut hot_key = found(&all).remove(0);
-    hot_key.kind = Kind::HotKey;
-    let mut findings = vec![hot_key];
-    add_commands(&mut findings, Some(&[]), &all, &[], false);
-    assert_eq!(findings.len(), 1);
+    let reads = ("n1", "redis:GET:done:1000", then(600, 12_000));
+    let busy = Commands::of(&[fast_then_slow("n1").to_vec(), vec![reads]].concat());
+    assert_eq!(kinds(&found(&busy)), ["hot_reads", "+slow"]);
+}
+
+#[test]
+fn a_slow_tail_behind_a_good_median_is_a_finding() {
+    let commands = Commands::of(&[
+        ("n1", "redis:EVALSHA:done:10000", then(6000, 5000)),
+        ("n1", "redis:EVALSHA:done:10000000", then(0, 1000)),
+    ]);
+    assert_eq!(
+        summaries(&commands),
+        ["The slowest 1% of EVALSHA requests have taken 9.7 s instead of 10 ms since 00:40 UTC."]
+    );
+}
+
+#[test]
+fn waiting_for_data_is_never_slow_but_polling_can_be_hot() {
+    let waits = [("n1", "redis:BZPOPMIN:done:5000", then(600, 0)), ("n1", "redis:BZPOPMIN:done:5000000", then(0, 600))];
+    assert_eq!(summaries(&Commands::of(&waits)), [""; 0]);
+    assert_eq!(kinds(&found(&Commands::of(&[("n1", "redis:XREAD:done:100000", then(300, 24_000))]))), ["hot_reads"]);
+}
+
+#[test]
+fn clients_that_start_are_no_finding() {
+    assert_eq!(summaries(&Commands::of(&[("n1", "redis:GET:done:1000", then(0, 12_000))])), [""; 0]);
 }
 
 #[test]
@@ -77,10 +81,8 @@ fn findings_say_what_clients_wait_for() {
             ("n1", after, then(0, 6000)),
             ("n1", "redis:GET:done:1000", then(600, 12_000)),
         ]);
-        let mut findings = found(&commands);
-        findings.retain(|finding| finding.kind == Kind::HotReads);
-        add_effects(&mut findings, &commands);
-        findings.remove(0).summary.split_once("all reads.").unwrap().1.to_owned()
+        let reads = found(&commands).into_iter().find(|found| found.kind == AnyKind::HotReads);
+        reads.unwrap().summary.split_once("all reads.").unwrap().1.to_owned()
     };
     assert_eq!(effect("redis:SET:done:250000"), " Since then, SET takes 175 ms instead of 3.8 ms.");
     assert_eq!(effect("redis:SET:failed:2500"), " Since then, 100% of all SET requests fail.");
@@ -102,14 +104,13 @@ fn findings_from_the_metrics_of_one_node_say_whose_they_are() {
     let text = "Clients get errors: 33% of all SET requests on n1 have failed since 00:40 UTC, 50/s. Not measured on n2 and n3.";
     assert_eq!(summaries(&errors), [text]);
     let slow = of_n1(&[("redis:SET:done:5000", then(6000, 0)), ("redis:SET:done:250000", then(0, 6000))]);
-    let text = "For clients of n1, SET has taken 175 ms instead of 3.8 ms since 00:40 UTC, and no key is hot. Not measured on n2 and \
+    let text = "For clients of n1, SET has taken 175 ms instead of 3.8 ms since 00:40 UTC. Not measured on n2 and \
                 n3.";
     assert_eq!(summaries(&slow), [text]);
     // Whether only n1 is slow, nobody knows. So the advice is not about n1 alone.
     assert_eq!(found(&slow)[0].leader, None);
     let reads = of_n1(&[("redis:GET:done:1000", then(600, 12_000))]);
-    let mut findings = found(&reads);
-    add_effects(&mut findings, &reads);
+    let findings = found(&reads);
     let end = "100% of all reads on n1. Not measured on n2 and n3. Clients of n1 wait no longer than before.";
     assert!(findings[0].summary.ends_with(end), "{}", findings[0].summary);
 }
@@ -117,8 +118,8 @@ fn findings_from_the_metrics_of_one_node_say_whose_they_are() {
 #[test]
 fn the_requests_that_a_new_leader_gets_are_no_finding_if_the_old_one_is_not_measured() {
     let after_election = |commands: &Commands| {
-        let (mut findings, election) = (Vec::new(), 40 * 60_000..=41 * 60_000);
-        add_commands(&mut findings, Some(&[]), commands, &[election], false);
+        let background = Background { leads_since_unix_ms: [(1, 41 * MINUTE)].into(), ..Background::default() };
+        let findings = found_with_health(commands, &Health::default(), background);
         findings.into_iter().map(|finding| finding.kind).collect::<Vec<_>>()
     };
     let more = |failed| {
@@ -129,8 +130,8 @@ fn the_requests_that_a_new_leader_gets_are_no_finding_if_the_old_one_is_not_meas
         ])
     };
     assert_eq!(after_election(&more(600)), []);
-    assert_eq!(after_election(&more(6000)), [Kind::Errors]);
-    assert_eq!(after_election(&more(600).in_cluster(vec!["n1".to_owned()])), [Kind::HotReads, Kind::Errors]);
+    assert_eq!(after_election(&more(6000)), [AnyKind::Errors]);
+    assert_eq!(after_election(&more(600).in_cluster(vec!["n1".to_owned()])), [AnyKind::HotReads]);
 }
 
 #[test]

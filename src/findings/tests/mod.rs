@@ -3,16 +3,23 @@
 mod apart;
 mod cluster;
 mod commands;
+mod days;
+mod keys;
 mod local;
+mod nodes;
 mod series;
 mod text;
 
 use std::ops::Range;
 
-use super::{Background, Cluster, Finding, Input, Kind, Severity, find, find_with};
+use super::{
+    AnyKind, Background, Cluster, Finding, Found, Input, Kind, Metrics, Search, Severity, find, find_with, measures,
+};
 use crate::{
     matrix::{Identities, RowMeta, Series},
     merge::{Merged, MergedRow},
+    node_metrics::Commands,
+    signals::{Health, Selection, of_metrics},
 };
 
 pub(crate) const MINUTE: i64 = 60_000;
@@ -62,10 +69,33 @@ fn findings(merged: &Merged) -> Vec<Finding> {
     find(&Input { series: vec![merged.into()], cluster: cluster(), ..Input::default() })
 }
 
-/// What was found: the kind, the first and the last range, and the windows. The end is `None` while it lasts.
-type Found = (Kind, Severity, Range<String>, i64, Option<i64>);
+/// What the requests of clients tell. n2 leads.
+pub(crate) fn found_in_metrics(commands: &Commands) -> Vec<Found> {
+    found_with_health(commands, &Health::default(), Background::default())
+}
 
-fn found(merged: &Merged) -> Vec<Found> {
+fn found_with_health(commands: &Commands, health: &Health, background: Background) -> Vec<Found> {
+    let signals = of_metrics(health, commands, &Selection { measures: measures(), ..Selection::of((None, None)) });
+    let mut search = Search::new(background);
+    search.add_metrics(Metrics { signals, commands: commands.clone(), is_past: false }, &cluster());
+    search.finish(|_| true, |_| None).0
+}
+
+/// 40 quiet minutes, then 10 others.
+fn then(before: u64, after: u64) -> Vec<u64> {
+    [vec![before; 40], vec![after; 10]].concat()
+}
+
+/// The kinds of the warnings, with a `+` before those that are a part of another one.
+fn kinds(all: &[Found]) -> Vec<String> {
+    let warnings = all.iter().filter(|found| found.severity == Severity::Warning);
+    warnings.map(|found| format!("{}{}", if found.part_of.is_some() { "+" } else { "" }, found.kind)).collect()
+}
+
+/// What was found: the kind, the first and the last range, and the windows. The end is `None` while it lasts.
+type Told = (Kind, Severity, Range<String>, i64, Option<i64>);
+
+fn found(merged: &Merged) -> Vec<Told> {
     let window = |unix_ms: i64| (unix_ms - START) / MINUTE;
     let key = |key: Vec<u8>| String::from_utf8(key).unwrap();
     let findings = findings(merged).into_iter();
@@ -77,6 +107,6 @@ fn found(merged: &Merged) -> Vec<Found> {
         .collect()
 }
 
-fn warning(kind: Kind, range: Range<&str>, since: i64, until: Option<i64>) -> Found {
+fn warning(kind: Kind, range: Range<&str>, since: i64, until: Option<i64>) -> Told {
     (kind, Severity::Warning, range.start.to_owned()..range.end.to_owned(), since, until)
 }

@@ -3,10 +3,6 @@
 use serde_json::json;
 
 use super::*;
-use crate::{
-    elastickv,
-    findings::summary::{Subject, advice},
-};
 
 #[test]
 fn a_finding_has_all_fields() {
@@ -17,9 +13,9 @@ fn a_finding_has_all_fields() {
         "start": "cDAwNzA=", "end": "cDAwODA=", "bucket_ids": ["route:7"],
         "share": 0.859, "rate": 2855.0, "usual_rate": 12.0,
         "raft_group_id": 1, "leader": "n2", "shape": null, "top_keys": [], "top_names": [], "name": "p0070–p0080", "part_of": null,
-        "summary": "Writes to p0070–p0080 rose from 12/s to 2,855/s at 11:52 UTC and are still high. Leader: n2.",
+        "summary": "Stored writes to p0070–p0080 rose from 12/s to 2,855/s at 11:52 UTC and are still high. Leader: n2.",
         "advice": [{
-            "text": "Find the client that writes these keys (see the next command), and slow it down or stop it. It can be a batch \
+            "text": "Find the client that writes these keys, and slow it down or stop it. It can be a batch \
                      job, an import, or a new release. Splitting the key range does not help: both halves stay in the same Raft group, \
                      with the same leader.",
             "command": null,
@@ -37,9 +33,9 @@ fn a_finding_has_all_fields() {
 fn summaries_are_sentences() {
     let text = |count: &dyn Fn(usize, usize) -> u64| findings(&writes(count)).remove(0).summary;
     let down = |_: usize, window: usize| if (50..60).contains(&window) { 30 } else { 300 };
-    assert_eq!(text(&down), "All writes fell from 200/s to 20/s at 11:50 UTC. This ended at 12:00 UTC.");
+    assert_eq!(text(&down), "All stored writes fell from 200/s to 20/s at 11:50 UTC. This ended at 12:00 UTC.");
     let up = |_: usize, window: usize| if window >= 50 { 3_000 } else { 300 };
-    assert_eq!(text(&up), "All writes rose from 200/s to 2,000/s at 11:50 UTC and are still high.");
+    assert_eq!(text(&up), "All stored writes rose from 200/s to 2,000/s at 11:50 UTC and are still high.");
 }
 
 /// Nobody has looked at the time after the last window, so it may still last.
@@ -48,23 +44,6 @@ fn an_end_is_not_invented_for_what_lasted_until_the_end_of_the_traffic() {
     let hot = writes(|row, window| if row == 7 && window >= 52 { 171_300 } else { 720 });
     let found = find(&Input { series: vec![(&hot).into()], cluster: cluster(), is_past: true, ..Input::default() });
     assert_eq!(found[0].until_unix_ms, Some(START + 100 * MINUTE));
-    let expected =
-        "Writes to p0070–p0080 rose from 12/s to 2,855/s at 11:52 UTC. This was still so at 12:40 UTC. Leader: n2.";
+    let expected = "Stored writes to p0070–p0080 rose from 12/s to 2,855/s at 11:52 UTC. This was still so at 12:40 UTC. Leader: n2.";
     assert_eq!(found[0].summary, expected);
-}
-
-#[test]
-fn the_advice_for_a_hot_redis_key_has_the_command_that_finds_the_client() {
-    let command = |key: &str, kind| {
-        let finding = Finding::new(Kind::HotKey, Series::Writes, START, None);
-        let finding = Finding { leader: Some("n1".into()), top_keys: vec![key.to_owned()], ..finding };
-        let subject = Subject { kind: Some(kind), attempts: None, is_exact: true };
-        advice(&finding, Some(subject)).into_iter().find_map(|advice| advice.command)
-    };
-    let found = command("session:42", elastickv::Kind::Hash).unwrap();
-    assert!(found.contains("'tcp dst port 6379'") && found.contains("/session:42/ { n[from]++ }"), "{found}");
-    // It would be more than a key.
-    let found = command("a/ { system(\"reboot\") } /b", elastickv::Kind::Hash).unwrap();
-    assert!(found.contains("/Flags \\[P/ { n[from]++ }") && !found.contains("reboot"), "{found}");
-    assert_eq!(command("sqs://mail", elastickv::Kind::Queue), None);
 }

@@ -8,18 +8,17 @@
 
 use std::ops::Range;
 
-use super::surge::{Level, Period, WindowState};
-use super::usual::Usual;
-use super::{Grid, MIN_WINDOWS, births, median, size, sum, whole};
-
-/// How much a hot range must rise: its rate, and its share of the traffic.
-const RATE_RISE: f32 = 5.0;
-const SHARE_RISE: f32 = 2.0;
-/// The smallest share of the traffic that a hot range has.
-const MIN_SHARE: f32 = 0.2;
+use super::{
+    baseline::Baseline,
+    episode::{Episode, PATIENCE, State, Tracker},
+    grid::{Grid, births},
+    numbers::{median, size, sum, whole},
+    rules::{HOT_RISE, HOT_SHARE, SHARE_RISE},
+    watch::{Pair, Watch},
+};
 
 /// Spots are noticed from this part of the limits on.
-const TOLERANCE: f32 = 0.8;
+const NOTICED: f32 = 0.8;
 /// The smallest share of the traffic that a spot has. Scans are findings even if they are small.
 const MIN_SPOT_SHARE: f32 = 0.1;
 /// A range belongs to a spot only if it has at least this part of what the average range has.
@@ -27,9 +26,6 @@ const MIN_PART: f32 = 0.25;
 
 /// A spot can have gaps of one quiet range, or of this part of the widest hot range.
 const GAPS: usize = 4;
-
-/// A spot may be missing in this many windows. Counts vary, and a busy range can hide a scan.
-const PATIENCE: usize = 3;
 
 /// How many busy ranges can be between two parts.
 const MAX_GAP: f32 = 5.0;
@@ -61,30 +57,69 @@ pub(super) struct Spot {
 pub(super) struct Track {
     /// At most one for each window, ascending.
     pub(super) spots: Vec<Spot>,
-    /// The usual counts of all ranges when it began.
+    /// The baselines of all ranges when it began.
     usual: Vec<f32>,
 }
 
-/// Goes through all windows, from the first to the last. Returns the hot spots, and when the whole series was unusually high or
-/// low.
-pub(super) fn follow(grid: &Grid<'_>) -> (Vec<Track>, Vec<Period>) {
-    let mut usual = Usual::new(grid.rows.len(), grid.timeline.memory);
-    let mut level = Level::new(grid);
+/// The baselines of all ranges, and of their sum.
+pub(super) struct Usual {
+    baselines: Vec<Baseline>,
+    all: Baseline,
+    /// Their values, as they were last known.
+    pub(super) counts: Vec<f32>,
+    total: f32,
+}
+
+impl Usual {
+    pub(super) fn new(baselines: Vec<Baseline>, all: Baseline) -> Self {
+        let mut usual = Self { counts: vec![0.0; baselines.len()], baselines, all, total: 0.0 };
+        usual.update();
+        usual
+    }
+
+    pub(super) fn is_known(&self) -> bool {
+        self.all.level().is_some()
+    }
+
+    fn restart(&mut self) {
+        self.baselines.iter_mut().chain([&mut self.all]).for_each(Baseline::restart);
+    }
+
+    fn learn(&mut self, counts: &[f32]) {
+        let before = self.all.level();
+        self.baselines.iter_mut().zip(counts).for_each(|(baseline, count)| baseline.learn(*count));
+        self.all.learn(sum(counts));
+        // All baselines are calculated again at the same moments.
+        if self.all.is_new() || before.is_none() {
+            self.update();
+        }
+    }
+
+    fn update(&mut self) {
+        let Some((level, long)) = self.all.level().zip(self.all.long()) else { return };
+        let growth = if long > 0.0 { level / long } else { 1.0 };
+        self.total = level;
+        for (count, baseline) in self.counts.iter_mut().zip(&self.baselines) {
+            *count = baseline.before_ramp(growth).unwrap_or_default();
+            self.total -= baseline.level().unwrap_or_default() - *count;
+        }
+    }
+}
+
+/// Goes through all windows, from the first to the last, and returns the hot spots. The `levels` get all traffic without them.
+pub(super) fn follow(grid: &Grid<'_>, usual: &mut Usual, levels: &mut [Watch<'_>]) -> Vec<Track> {
     let (mut active, mut ended): (Vec<Track>, Vec<Track>) = (Vec::new(), Vec::new());
-    let mut births = births(grid).into_iter().peekable();
-    for column in 0..grid.timeline.len() {
-        // A cluster that wakes up has traffic everywhere. What is usual is not known before some more windows.
-        let wakes_up = usual.was_idle(grid.least) && grid.totals[column] >= grid.least;
-        let restart = grid.timeline.breaks[column] || wakes_up;
-        if restart {
+    let (timeline, mut births) = (&grid.timeline, births(grid).into_iter().peekable());
+    for column in 0..timeline.len() {
+        if timeline.breaks[column] || timeline.wakes[column] {
             usual.restart();
         }
         while let Some(birth) = births.next_if(|birth| birth.column == column) {
-            usual.set(birth.row, birth.usual);
+            usual.baselines[birth.row].assume(birth.usual);
+            usual.counts[birth.row] = birth.usual;
         }
-        // The window without hot spots.
         let mut normal = grid.window(column).to_vec();
-        for spot in find_spots(grid, column, &usual) {
+        for spot in find_spots(grid, column, usual) {
             let rows = spot.rows.clone();
             if !continue_nearest(&mut active, &spot) {
                 if !usual.is_known() {
@@ -94,25 +129,36 @@ pub(super) fn follow(grid: &Grid<'_>) -> (Vec<Track>, Vec<Period>) {
             }
             normal[rows.clone()].copy_from_slice(&usual.counts[rows]);
         }
-        let total = sum(&normal);
-        match level.look_at(column, total, restart) {
-            WindowState::Normal => usual.learn(normal),
-            WindowState::NormalAgain => usual.restart(),
+        let (total, was_unusual) = (sum(&normal), levels.iter().any(Watch::is_open));
+        for level in &mut *levels {
+            // A surge is not what is usual for the next drop, and the other way round.
+            let value = if was_unusual && !level.is_open() { f32::NAN } else { total };
+            level.step(column, Pair { value, whole: grid.totals[column] });
+        }
+        match levels.iter().any(Watch::is_open) {
+            // After a long surge or drop, the baselines are too old.
+            false if was_unusual && levels.iter().any(|level| level.baseline().is_none()) => {
+                usual.restart();
+                levels.iter_mut().for_each(Watch::restart);
+            }
+            false if !timeline.partial[column] => usual.learn(&normal),
             // A surge can last for long. Meanwhile, the distribution of the traffic can change as it always does. Without the
             // surge, a range would have its part of the usual traffic, or as much as it has if the surge is elsewhere.
-            WindowState::Unusual if total > usual.total => {
+            true if total > usual.total => {
                 let scale = usual.total / total;
-                let without = |(count, usual): (f32, &f32)| usual.min(count).max(count * scale);
-                usual.learn(normal.into_iter().zip(&usual.counts).map(without).collect());
+                normal
+                    .iter_mut()
+                    .zip(&usual.counts)
+                    .for_each(|(count, usual)| *count = usual.min(*count).max(*count * scale));
+                usual.learn(&normal);
             }
-            WindowState::Unusual => {}
+            _ => {}
         }
         ended.extend(active.extract_if(.., |track| track.last().column + PATIENCE < column));
     }
     ended.append(&mut active);
     ended.sort_by_key(|track| track.spots[0].column);
-    let tracks = join_parts(ended).into_iter().flat_map(divide_at_turns).filter_map(Track::trim);
-    (tracks.collect(), level.finish())
+    join_parts(ended).into_iter().flat_map(divide_at_turns).collect()
 }
 
 /// Adds the spot to the nearest track, if one is near enough.
@@ -230,16 +276,25 @@ impl Track {
         (last.centre - earlier.centre) / size(last.column - earlier.column).max(1.0)
     }
 
-    /// Begins the track where it is hot in enough consecutive windows. A short peak before that does not belong to it.
-    fn trim(mut self) -> Option<Self> {
-        let start = self.spots.windows(MIN_WINDOWS).position(are_consecutive)?;
-        self.spots.drain(..start);
-        Some(self)
+    /// Its episode, if the spots for which `is_hot` holds make one. It stays the same while the spot is out of sight.
+    pub(super) fn episode(&self, grid: &Grid<'_>, is_hot: impl Fn(&Spot) -> bool) -> Option<Episode> {
+        let (mut spots, last) = (self.spots.iter().peekable(), self.last().column);
+        let state = |column: usize| match spots.next_if(|spot| spot.column == column) {
+            Some(spot) if is_hot(spot) => (column, State::Hot),
+            Some(_) => (column, State::Warm),
+            None => (column, State::Usual),
+        };
+        let len = grid.timeline.len();
+        let states = (self.spots[0].column..len.min(last + PATIENCE + 2)).map(state);
+        let all = Tracker::default().episodes(states, len);
+        let (first, newest) = (all.iter().find(|episode| episode.is_steady).or(all.first())?, all.last()?);
+        let episode = Episode { columns: first.columns.start..last + 1, end: newest.end, is_steady: first.is_steady };
+        Some(episode).filter(|episode| episode.columns.len() >= grid.rule.windows())
     }
 
-    /// From the first window to the last one.
-    pub(super) fn columns(&self) -> Range<usize> {
-        self.spots[0].column..self.last().column + 1
+    /// Leaves out the spots before this window.
+    pub(super) fn begin_at(&mut self, column: usize) {
+        self.spots.retain(|spot| spot.column >= column);
     }
 
     /// All ranges that it touched.
@@ -255,11 +310,6 @@ impl Track {
         let place = usual(|spot| spot.rows.start)..usual(|spot| spot.rows.end);
         let was_there = |spot: &&Spot| spot.rows.start < place.end && place.start < spot.rows.end;
         if self.spots.iter().filter(was_there).count() * 2 >= self.spots.len() { place } else { self.path() }
-    }
-
-    /// Whether `is_true` for enough consecutive windows.
-    pub(super) fn has_run(&self, is_true: impl Fn(&Spot) -> bool) -> bool {
-        self.spots.windows(MIN_WINDOWS).any(|run| are_consecutive(run) && run.iter().all(&is_true))
     }
 
     /// How many ranges it moved, if it went in one direction.
@@ -279,14 +329,10 @@ impl Track {
         (forth.min(back) <= BACK * forth.max(back)).then_some((forth - back).abs() * whole)
     }
 
-    /// The usual count of these ranges when it began.
+    /// The baseline of these ranges when it began.
     pub(super) fn usual(&self, rows: Range<usize>) -> f32 {
         self.usual[rows].iter().sum()
     }
-}
-
-fn are_consecutive(spots: &[Spot]) -> bool {
-    spots[spots.len() - 1].column - spots[0].column < spots.len()
 }
 
 /// All spots in a window, from the largest to the smallest.
@@ -295,8 +341,8 @@ fn find_spots(grid: &Grid<'_>, column: usize, usual: &Usual) -> Vec<Spot> {
     if total < grid.least {
         return Vec::new();
     }
-    let share_rise = SHARE_RISE * total / usual.total.max(1.0);
-    let factor = TOLERANCE * RATE_RISE.max(share_rise);
+    let share_rise = SHARE_RISE * total / usual.total.max(f32::EPSILON);
+    let factor = NOTICED * HOT_RISE.max(share_rise);
     let least = MIN_PART * total / size(grid.rows.len());
     let points = counts.iter().zip(&usual.counts).map(|(count, usual)| count - factor * usual - least);
     let points: Vec<f32> = points.collect();
@@ -340,12 +386,12 @@ impl Spot {
         let counts = &grid.window(column)[rows.clone()];
         let count = sum(counts);
         let moment: f32 = (0..).zip(counts).map(|(row, count)| size(row) * count).sum();
-        let centre = size(rows.start) + moment / count.max(1.0);
+        let centre = size(rows.start) + moment / count.max(f32::EPSILON);
         let is_hot = |rows: Range<usize>| {
             let total = grid.totals[column];
             let now = sum(&grid.window(column)[rows.clone()]);
             let before = sum(&usual.counts[rows]);
-            now >= MIN_SHARE * total && now >= RATE_RISE * before && now * usual.total >= SHARE_RISE * before * total
+            now >= HOT_SHARE * total && now >= HOT_RISE * before && now * usual.total >= SHARE_RISE * before * total
         };
         // If the spot is too wide for a hot range, a part of it can still be one.
         let hottest = hottest_part(counts, grid.few());
