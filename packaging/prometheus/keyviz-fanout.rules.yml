@@ -185,6 +185,156 @@ groups:
             an export or an import.
           link: *link
 
+      - alert: KeyvizNodeDown
+        expr: max by (job, cluster, kind) (keyviz_fanout_finding_share{kind="node_down", severity="warning"})
+        # A planned restart is over by then.
+        for: 1m
+        keep_firing_for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            {{ with printf "topk(1, keyviz_fanout_finding_share{kind=%q, severity='warning', job=%q, cluster=%q})"
+            $labels.kind $labels.job $labels.cluster | query }}{{ with first . }}{{ .Labels.name }} does not answer,
+            since {{ .Labels.since }}.{{- end }}{{ end }}
+          description: Look whether it runs, read its log, and start it again. Don't restart another node now.
+          link: *link
+
+      - alert: KeyvizElections
+        expr: max by (job, cluster, kind) (keyviz_fanout_finding_share{kind="elections", severity="warning"})
+        # The four elections are enough.
+        for: 0m
+        keep_firing_for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            {{ with printf "topk(1, keyviz_fanout_finding_share{kind=%q, severity='warning', job=%q, cluster=%q})"
+            $labels.kind $labels.job $labels.cluster | query }}{{ with first . }}The leader changes again and again,
+            since {{ .Labels.since }}.{{- end }}{{ end }}
+          description: Check the network between the nodes, and the CPU and the disk of the last leaders.
+          link: *link
+
+      - alert: KeyvizScriptsOnFollower
+        expr: max by (job, cluster, kind) (keyviz_fanout_finding_share{kind="scripts_on_follower", severity="warning"})
+        # Clients that follow the leader have found it by then.
+        for: 1m
+        keep_firing_for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            {{ with printf "topk(1, keyviz_fanout_finding_share{kind=%q, severity='warning', job=%q, cluster=%q})"
+            $labels.kind $labels.job $labels.cluster | query }}{{ with first . }}{{ .Labels.name }} fails at a follower,
+            since {{ .Labels.since }}.{{- end }}{{ end }}
+          description: Connect the clients that run scripts to the leader. Followers don't pass scripts on.
+          link: *link
+
+      - alert: KeyvizNodeSlow
+        expr: max by (job, cluster, kind) (keyviz_fanout_finding_share{kind="node_slow", severity="warning"})
+        # As for `KeyvizSlow`.
+        for: 2m
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ with printf "topk(1, keyviz_fanout_finding_share{kind=%q, severity='warning', job=%q, cluster=%q})"
+            $labels.kind $labels.job $labels.cluster | query }}{{ with first . }}{{ .Labels.name }} is slow,
+            since {{ .Labels.since }}.{{- end }}{{ end }}
+          description: Check the CPU, the disk and the network of this node.
+          link: *link
+
+      - alert: KeyvizNodeBehind
+        expr: max by (job, cluster, kind) (keyviz_fanout_finding_share{kind="node_behind", severity="warning"})
+        # After a restart, a node needs some minutes to catch up.
+        for: 10m
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ with printf "topk(1, keyviz_fanout_finding_share{kind=%q, severity='warning', job=%q, cluster=%q})"
+            $labels.kind $labels.job $labels.cluster | query }}{{ with first . }}{{ .Labels.name }} is behind the Raft log,
+            since {{ .Labels.since }}.{{- end }}{{ end }}
+          description: Check the disk and the network of this node. Until it has caught up, don't restart another one.
+          link: *link
+
+      - alert: KeyvizRaftQueue
+        expr: max by (job, cluster, kind) (keyviz_fanout_finding_share{kind="raft_queue", severity="warning"})
+        # Raft sends again what was dropped.
+        for: 2m
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ with printf "topk(1, keyviz_fanout_finding_share{kind=%q, severity='warning', job=%q, cluster=%q})"
+            $labels.kind $labels.job $labels.cluster | query }}{{ with first . }}The Raft queue of {{ .Labels.name }} is full,
+            since {{ .Labels.since }}.{{- end }}{{ end }}
+          description: Check the CPU and the disk of this node. If clients write much, slow them down.
+          link: *link
+
+      - alert: KeyvizCompactionDebt
+        expr: max by (job, cluster, kind) (keyviz_fanout_finding_share{kind="compaction_debt", severity="warning"})
+        # After an import, the store catches up by itself.
+        for: 15m
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ with printf "topk(1, keyviz_fanout_finding_share{kind=%q, severity='warning', job=%q, cluster=%q})"
+            $labels.kind $labels.job $labels.cluster | query }}{{ with first . }}{{ .Labels.name }} does not keep up with compaction,
+            since {{ .Labels.since }}.{{- end }}{{ end }}
+          description: Check the disk of this node, and slow down clients that write much.
+          link: *link
+
+      - alert: KeyvizCostly
+        expr: max by (job, cluster, kind) (keyviz_fanout_finding_share{kind="costly", severity="warning"})
+        # A report or an export is often over by then.
+        for: 5m
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ with printf "topk(1, keyviz_fanout_finding_share{kind=%q, severity='warning', job=%q, cluster=%q})"
+            $labels.kind $labels.job $labels.cluster | query }}{{ with first . }}Large reads: {{ .Labels.name }},
+            since {{ .Labels.since }}.{{- end }}{{ end }}
+          description: Find the client, and let it read less. The page behind the link has the command that finds it.
+          link: *link
+
+      - alert: KeyvizConflicts
+        expr: max by (job, cluster, kind) (keyviz_fanout_finding_share{kind="conflicts", severity="warning"})
+        # Nodes repeat these writes, so a short time does no harm.
+        for: 5m
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ with printf "topk(1, keyviz_fanout_finding_share{kind=%q, severity='warning', job=%q, cluster=%q})"
+            $labels.kind $labels.job $labels.cluster | query }}{{ with first . }}Clients write the same keys at once,
+            since {{ .Labels.since }}.{{- end }}{{ end }}
+          description: Find the clients, and let them take turns. The page behind the link has the command that finds them.
+          link: *link
+
+      - alert: KeyvizSlowTail
+        expr: max by (job, cluster, kind) (keyviz_fanout_finding_share{kind="slow_tail", severity="warning"})
+        # As for `KeyvizSlow`.
+        for: 2m
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ with printf "topk(1, keyviz_fanout_finding_share{kind=%q, severity='warning', job=%q, cluster=%q})"
+            $labels.kind $labels.job $labels.cluster | query }}{{ with first . }}Some {{ .Labels.name }} requests take seconds,
+            since {{ .Labels.since }}.{{- end }}{{ end }}
+          description: Find the keys and the clients that wait so long. The page behind the link has the command that finds them.
+          link: *link
+
   - name: keyviz-fanout
     rules:
       - alert: KeyvizFanoutDown

@@ -50,6 +50,23 @@ tests:
           - labels: '{alertname="KeyvizHotKey", alertstate="firing", job="k", kind="hot_key", severity="warning"}'
             value: 31
 
+  - name: a node that is down is named
+    interval: 1m
+    input_series:
+      - series: >-
+          keyviz_fanout_finding_share{job="k", instance="a:8090", kind="node_down", severity="warning", series="writes",
+          name="n2", since="2026-12-23 03:05 UTC", link="/admin/keyviz/#finding=x"}
+        values: 1x10
+    alert_rule_test:
+      - alertname: KeyvizNodeDown
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { job: k, kind: node_down, severity: critical }
+            exp_annotations:
+              summary: n2 does not answer, since 2026-12-23 03:05 UTC.
+              description: Look whether it runs, read its log, and start it again. Don't restart another node now.
+              link: http://a:8090/admin/keyviz/#finding=x
+
   - name: two clusters, HTTPS
     interval: 1m
     input_series:
