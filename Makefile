@@ -48,7 +48,7 @@ help: ## list the targets
 
 .PHONY: demo
 demo: page ## run a simulated cluster on http://127.0.0.1:8090/
-	$(CARGO) run --locked --release -- demo
+	$(CARGO) run --locked --release -- demo --one-range
 
 .PHONY: dev
 dev: $(PAGE_PACKAGES) ## serve the page and reload it after each edit; needs `make demo` in another terminal
@@ -151,7 +151,8 @@ chaos: ## test with failing nodes for CHAOS_SECONDS=120; CHAOS_SEED=… repeats 
 
 .PHONY: findings-score
 findings-score: ## measure how often findings are right, with the simulated incidents of SEED=1
-	$(CARGO) test --locked --no-default-features --test it findings::print_score -- --ignored --nocapture
+	$(CARGO) test --locked --lib replay::score -- --ignored --nocapture
+	$(CARGO) test --locked --test it findings::print_score -- --ignored --nocapture
 
 .PHONY: replay
 replay: ## play the recordings of real nodes, and print what clients counted and what the daemon says

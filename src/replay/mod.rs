@@ -5,6 +5,8 @@
 
 mod nodes;
 mod recording;
+mod score;
+mod simulated;
 mod tests;
 
 use std::{fs::OpenOptions, io::Write, ops::Range, os::unix::fs::OpenOptionsExt, sync::Arc};
