@@ -7,7 +7,6 @@ use std::{
 
 use super::{
     Traffic,
-    baseline::typical,
     episode::{MIN_WINDOWS, TOLERANCE},
     found::Found,
     leaders::raft_group,
@@ -62,9 +61,9 @@ pub(super) fn before(start: usize) -> Range<usize> {
     start.saturating_sub(BEFORE)..start
 }
 
-/// The usual count in these columns, per second.
+/// The median count in these columns, per second. So the errors of one moment are not those of the whole time.
 pub(super) fn rate(commands: &Commands, counts: &[u64], columns: Range<usize>) -> f64 {
-    f64::from(typical(&counts[columns].iter().copied().map(count).collect::<Vec<_>>()) / seconds(commands.step_ms))
+    f64::from(median(counts[columns].iter().copied().map(count)) / seconds(commands.step_ms))
 }
 
 /// The command of a finding before and during it. `None` if that is not known.

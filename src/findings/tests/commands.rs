@@ -92,6 +92,18 @@ fn findings_say_what_clients_wait_for() {
     assert_eq!(effect("redis:SET:done:10000"), "");
 }
 
+#[test]
+fn the_errors_of_one_moment_are_no_effect() {
+    let mut failed = then(0, 0);
+    failed[41] = 90_000;
+    let commands = Commands::of(&[
+        ("n1", "redis:SET:done:5000", then(6000, 6000)),
+        ("n1", "redis:SET:failed:5000", failed),
+        ("n1", "redis:GET:done:1000", then(600, 12_000)),
+    ]);
+    assert_eq!(found(&commands)[0].effect.as_deref(), Some("Clients wait no longer than before."));
+}
+
 /// Only n1 of three nodes tells its requests.
 fn of_n1(rows: &[(&str, Vec<u64>)]) -> Commands {
     let rows: Vec<_> = rows.iter().map(|(requests, counts)| ("n1", *requests, counts.clone())).collect();
