@@ -238,9 +238,10 @@ fn parse_limit(text: &str) -> Result<super::Limit, String> {
     let rate = |rate: &str| rate.trim_end_matches("/s").parse().ok().filter(|rate| *rate > 0);
     match text.rsplit_once('=').and_then(|(pattern, text)| Some((pattern, rate(text)?))) {
         Some((pattern, rate)) => Ok(super::Limit { pattern: parse_pattern(pattern)?, rate }),
-        None => {
-            Err(format!("{} does not end with `=` and whole requests per second, as in \"job:*=500\"", quote(text)))
-        }
+        None => Err(format!(
+            "{} must end with `=` and whole requests per second, at least 1, as in \"job:*=500\"",
+            quote(text)
+        )),
     }
 }
 
