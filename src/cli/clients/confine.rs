@@ -10,7 +10,7 @@ use rustix::{
 /// The user `nobody` and its group.
 const NOBODY: u32 = 65534;
 
-/// From here on, the process can use only the files that it has open. It can't open a file or a socket, or start a program. Root
+/// From here on, the process can't open a file or a socket, or start another process. Root
 /// becomes `nobody`. If one step fails, the others are still made.
 ///
 /// Linux keeps users by thread, so this must be called before there is a second one.
