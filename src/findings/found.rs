@@ -88,7 +88,7 @@ impl AnyKind {
     }
 }
 
-/// Something unusual. `docs/http-api.md` describes the fields. Those with a default are not in the answers of earlier daemons.
+/// Something unusual. `openapi.json` describes the fields. Those with a default are not in the answers of earlier daemons.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Found {
     pub(crate) kind: AnyKind,

@@ -85,7 +85,7 @@ impl Restarts {
     }
 }
 
-/// What the daemon knows and tells. The released types are views of this. `docs/http-api.md` describes the fields.
+/// What the daemon knows and tells. The released types are views of this. `openapi.json` describes the fields.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Assessment {
     pub(crate) generated_at: Timestamp,

@@ -43,7 +43,7 @@ fn check_message(message: &str) {
 
 const NAMES: [&str; 6] = ["series", "from_unix_ms", "to_unix_ms", "rows", "require", "identity"];
 
-/// Follows the rules in `docs/http-api.md` one by one. `None` means `invalid_query`.
+/// Follows the rules in `src/api/openapi.json` one by one. `None` means `invalid_query`.
 pub(crate) fn read_slowly(query: &str) -> Option<MatrixQuery> {
     let fields: Vec<(String, String)> = query.split('&').map(name_and_value).collect();
     let given = |name: &str| {
