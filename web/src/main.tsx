@@ -14,11 +14,17 @@ import { coverage, fanoutIsOld, lastFanout, matrix, now } from "./state/store";
 import { missingNames, nodeCount } from "./text/nodes";
 import { App } from "./ui/app";
 
+/**
+ * The first picture waits at most this long for the headline, because both need the daemon's processors and the link. At
+ * 20 Mbit/s, a day of 1,024 ranges still appears within two seconds.
+ */
+const HEAD_START_MS = 500;
+
 keepPreferences();
-startPolling();
+const headline = followFindings();
+void Promise.race([headline, new Promise((resolve) => setTimeout(resolve, HEAD_START_MS))]).then(startPolling);
 followConfig();
 followLeaders();
-followFindings();
 followCommands();
 followLanes();
 followNotes();

@@ -79,6 +79,16 @@ describe("a link", () => {
     expect(findingOf([key], `hot_range:write_bytes:${NOW - 2 * HOUR}:route:2`)).toBeUndefined();
   });
 
+  test("tells apart two nodes that stopped at the same time", () => {
+    const down = (node: string, since: number) =>
+      finding({ kind: "node_down", id: `node_down:writes:${since}:${node}`, since_unix_ms: since, bucket_ids: [] });
+    const both = [down("n2", NOW), down("n3", NOW)];
+    expect(findingOf(both, idOf(both[1]))).toBe(both[1]);
+    expect(findingOf(both, idOf(down("n3", NOW - MINUTE)))).toBe(both[1]);
+    expect(findingOf(both, idOf(down("n1", NOW)))).toBeUndefined();
+    expect(findingOf(both, `node_down:writes:${NOW}`)).toBe(both[0]);
+  });
+
   test("without a time means the finding that lasts", () => {
     expect(findingOf(all, "hot_range:writes")).toBe(all[1]);
     expect(findingOf(all.slice(0, 1), "hot_range:writes")).toBe(all[0]);

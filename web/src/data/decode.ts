@@ -292,6 +292,9 @@ function fitted<T extends Numbers>(array: T, size: number): T {
   return (size > array.length * 0.75 ? array.subarray(0, size) : array.slice(0, size)) as T;
 }
 
+/** Groups are numbered from 1, and a term grows by one with each election. */
+const SMALL_IDS = 1 << 14;
+
 /** Collects the Raft groups or the terms of all cells. See `Ids`. */
 class IdCells {
   private cells: Uint16Array | null = null;
@@ -301,6 +304,10 @@ class IdCells {
   private lookupsLeft = 16;
   private known = ["0"];
   private index = new Map<number, number>([[0, 0]]);
+  /** The same for small ids, which is much faster. -1: not seen yet. */
+  private small = new Int32Array(SMALL_IDS).fill(-1);
+  /** The row that is being read. */
+  private ids = new Float64Array(0);
 
   grow(capacity: number): void {
     if (this.cells) this.cells = grown(this.cells, new Uint16Array(capacity));
@@ -318,13 +325,24 @@ class IdCells {
       return width;
     }
     this.lookupsLeft--;
-    const length = scanner.ids(this.cells, base, width, (id) => this.find(id));
+    if (this.ids.length !== width) this.ids = new Float64Array(width);
+    const length = scanner.counts(this.ids, 0, width);
+    this.putIds(this.cells, base);
     if (text && length === width) this.knownArrays.set(text, this.cells.slice(base, base + width));
     return length;
   }
 
   finish(size: number): Ids | null {
     return this.cells && { cells: fitted(this.cells, size), known: this.known };
+  }
+
+  private putIds(into: Uint16Array, base: number): void {
+    const { ids, small } = this;
+    for (let column = 0; column < ids.length; column++) {
+      const id = ids[column];
+      const index = id < SMALL_IDS ? small[id | 0] : -1;
+      into[base + column] = index < 0 ? this.find(id) : index;
+    }
   }
 
   private find(id: number): number {
@@ -335,6 +353,7 @@ class IdCells {
       index = this.known.push(String(id)) - 1;
       this.index.set(id, index);
     }
+    if (id < SMALL_IDS) this.small[id] = index;
     return index;
   }
 }

@@ -3,7 +3,6 @@
  * arrays, because a string or an object for each cell would be slow. Everything else goes through `JSON.parse`.
  */
 
-const SPACE = 32;
 const QUOTE = 34;
 const COMMA = 44;
 const ZERO = 48;
@@ -123,61 +122,44 @@ export class Scanner {
    */
   counts(into: Float64Array, base: number, width: number): number {
     if (!this.openArray()) return 0;
-    const { bytes } = this;
-    let { at } = this;
-    for (let index = 0; ; index++) {
-      let byte = bytes[at];
-      while (byte <= SPACE) byte = bytes[++at];
-      const start = at;
-      let value = 0;
-      for (; byte >= ZERO && byte <= NINE; byte = bytes[++at]) value = value * 10 + byte - ZERO;
+    let index = this.plainCounts(into, base, base + width) - base;
+    do {
+      const value = this.count();
       if (index < width) into[base + index] = value;
-      while (byte <= SPACE) byte = bytes[++at];
-      if (at === start || (byte !== COMMA && byte !== CLOSE)) {
-        this.at = at;
-        throw this.unexpected();
-      }
-      at++;
-      if (byte === CLOSE) {
-        this.at = at;
-        return index + 1;
-      }
-    }
+      index++;
+    } while (this.moreItems());
+    return index;
   }
 
   /**
-   * Like `counts`, but writes `find(id)` instead of each number. To save time, `find` is called only if the number
-   * differs from the one before it.
+   * Reads the numbers that are directly followed by a comma, which are nearly all bytes of an answer. Returns the index after
+   * the last one. It never reads beyond the bytes: after one such read, browsers run the whole loop more slowly.
    */
-  ids(into: Uint16Array, base: number, width: number, find: (id: number) => number): number {
-    if (!this.openArray()) return 0;
+  private plainCounts(into: Float64Array, index: number, end: number): number {
     const { bytes } = this;
-    let { at } = this;
-    let last = -1;
-    let found = 0;
-    for (let index = 0; ; index++) {
+    const last = bytes.length - 1;
+    let start = this.at;
+    while (index < end && start < last) {
+      let at = start + 1;
+      let value = bytes[start] - ZERO;
+      if (value >>> 0 > 9) break;
       let byte = bytes[at];
-      while (byte <= SPACE) byte = bytes[++at];
-      const start = at;
-      let value = 0;
-      for (; byte >= ZERO && byte <= NINE; byte = bytes[++at]) value = value * 10 + byte - ZERO;
-      // At the end of the bytes, the number may not be complete.
-      if (value !== last && byte !== undefined) {
-        last = value;
-        found = find(value);
-      }
-      if (index < width) into[base + index] = found;
-      while (byte <= SPACE) byte = bytes[++at];
-      if (at === start || (byte !== COMMA && byte !== CLOSE)) {
-        this.at = at;
-        throw this.unexpected();
-      }
-      at++;
-      if (byte === CLOSE) {
-        this.at = at;
-        return index + 1;
-      }
+      for (; byte >= ZERO && byte <= NINE && at < last; byte = bytes[++at]) value = value * 10 + (byte - ZERO);
+      if (byte !== COMMA) break;
+      into[index++] = value;
+      start = at + 1;
     }
+    this.at = start;
+    return index;
+  }
+
+  private count(): number {
+    let byte = this.peek();
+    const start = this.at;
+    let value = 0;
+    for (; byte >= ZERO && byte <= NINE; byte = this.bytes[++this.at]) value = value * 10 + (byte - ZERO);
+    if (this.at === start) throw this.unexpected();
+    return value;
   }
 
   end(): void {

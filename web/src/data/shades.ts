@@ -38,9 +38,12 @@ export const limitOf = ({ rows, usual }: Unusual, row: number) =>
 export function shadesOf({ codes, columns }: Matrix, found: Unusual[]): Uint16Array {
   const out = new Uint16Array(codes.length);
   const top = darkestOf(codes);
+  const quiet = new Uint8Array(CODES).fill(FIRST_HOT - 1, 1);
   // Codes are logarithms. Squared, they leave more shades for the busy rows.
-  const quiet = new Uint8Array(CODES).map((_, code) => code && 1 + Math.min(code / top, 1) ** 2 * (FIRST_HOT - 2));
-  for (let cell = 0; cell < codes.length; cell++) out[cell] = quiet[codes[cell]];
+  for (let code = 1; code < top; code++) quiet[code] = 1 + (code / top) ** 2 * (FIRST_HOT - 2);
+  // Row by row, because browsers optimize a function that is called often sooner than one long loop.
+  for (let cell = 0; cell < codes.length; cell += columns.length)
+    lookUp(quiet, codes, out, cell, cell + columns.length);
   for (const one of found) {
     for (const row of one.rows) {
       const limit = codeOf(limitOf(one, row));
@@ -51,6 +54,10 @@ export function shadesOf({ codes, columns }: Matrix, found: Unusual[]): Uint16Ar
     }
   }
   return out;
+}
+
+function lookUp(table: Uint8Array, codes: Uint16Array, into: Uint16Array, from: number, to: number): void {
+  for (let cell = from; cell < to; cell++) into[cell] = table[codes[cell]];
 }
 
 /** So many cells are looked at. It is a prime, so that they are not all in the same column. */

@@ -20,18 +20,27 @@ export function pool(codes: Uint16Array, rows: number, columns: number, rowStep:
   const height = Math.ceil(rows / rowStep);
   const width = Math.ceil(columns / columnStep);
   const out = new Uint16Array(height * width);
-  for (let row = 0; row < rows; row++) {
-    const end = (row + 1) * columns;
-    let at = Math.floor(row / rowStep) * width;
-    for (let from = row * columns; from < end; from += columnStep, at++) {
-      let largest = out[at];
-      for (let cell = from, last = Math.min(from + columnStep, end); cell < last; cell++) {
-        if (codes[cell] > largest) largest = codes[cell];
-      }
-      out[at] = largest;
-    }
+  const line = new Uint16Array(width * columnStep);
+  for (let at = 0; at < height; at++) {
+    const first = at * rowStep;
+    line.set(codes.subarray(first * columns, (first + 1) * columns));
+    for (let row = first + 1; row < Math.min(first + rowStep, rows); row++)
+      raise(line, 0, columns, codes, row * columns, 1);
+    for (let nth = 0; nth < columnStep; nth++) raise(out, at * width, width, line, nth, columnStep);
   }
   return { codes: out, rows: height, columns: width, rowStep, columnStep };
+}
+
+/**
+ * Raises `count` cells of `into` to every `step`th cell of `codes`. The first picture waits for this. Browsers optimize a small
+ * function sooner, and the loop has no branch because processors can't predict noisy traffic.
+ */
+function raise(into: Uint16Array, at: number, count: number, codes: Uint16Array, from: number, step: number): void {
+  const end = at + count;
+  for (; at < end; at++, from += step) {
+    const lead = into[at] - codes[from];
+    into[at] -= lead & (lead >> 31);
+  }
 }
 
 /** How many cells share a pixel, as a power of two, so that no group is narrower than a pixel. */

@@ -210,10 +210,10 @@ export async function askForFindings(): Promise<void> {
   });
 }
 
-/** Asks at once, so that the answer does not wait for the picture. Then asks when new data arrives, but not each time. */
-export function followFindings(): void {
+/** Asks at once, and then when new data arrives, but not each time. The promise is for the first answer. */
+export function followFindings(): Promise<void> {
   followLink(store.initial);
-  void askForFindings();
+  const first = askForFindings();
   effect(() => {
     const isUnknown = findingsFailure.peek()?.status === 404 && askedGeneration === store.generation.value;
     if (!store.receivedAt.value || document.hidden || isUnknown || Date.now() - askedAt < period()) return;
@@ -226,6 +226,7 @@ export function followFindings(): void {
   });
   effect(showPlace);
   effect(follow);
+  return first;
 }
 
 let earlierRange = "";

@@ -10,6 +10,9 @@ const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  */
 const UNSAFE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Co}\p{Cn}\p{Cs}]/u;
 
+/** Such bytes need no decoding. */
+const ASCII = /^[ -~]*$/;
+
 const UNSAFE_EACH = new RegExp(UNSAFE, "gu");
 const isPlain = (text: string) =>
   !UNSAFE.test(text) && !text.startsWith("0x") && text.trim() === text && !["-∞", "−∞", "+∞"].includes(text);
@@ -19,6 +22,7 @@ const isPlain = (text: string) =>
  * at its ends or is `−∞` is also written in hex, so that it can't be misunderstood.
  */
 export function keyText(key: string): string {
+  if (ASCII.test(key) && isPlain(key)) return key;
   const bytes = Uint8Array.from(key, (c) => c.charCodeAt(0));
   try {
     const text = strict.decode(bytes);

@@ -1,6 +1,6 @@
 /** The heat map, with the cursor, the pinned cell, the selected box and the tooltip on top. */
 
-import { computed, effect, useSignalEffect } from "@preact/signals";
+import { computed, effect } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { rowAt } from "../data/parents";
 import type { Frame } from "../picture/chart";
@@ -116,21 +116,24 @@ function placeCursor(element: HTMLElement | null, current: Frame): void {
  * Placed next to the cell, where there is room. CSS computes the place, because it knows the size of the tooltip
  * (100%). If we measured the size here, the browser would compute the layout again for each cell.
  */
+function placeTooltip(element: HTMLElement | null): void {
+  const cell = store.cursor.value;
+  const current = frame.value;
+  if (!cell || !current || !element) return;
+  const { across, end, x, y } = places(current);
+  const { plot, shares } = current.layout;
+  const whole = shares.x + shares.w;
+  const left = Math.round(x(cell.column)) - 12;
+  const right = Math.round(x(cell.column) + Math.max(across, 2)) + 12;
+  const middle = Math.round((y(cell.row) + end(cell.row + 1)) / 2);
+  const sideways = left + right > whole ? `max(0px, ${left}px - 100%)` : `min(${right}px, ${whole}px - 100%)`;
+  element.style.translate = `${sideways} clamp(0px, ${middle}px - 50%, ${plot.y + plot.h}px - 100%)`;
+}
+
 function Tooltip() {
   const element = useRef<HTMLDivElement>(null);
-  useSignalEffect(() => {
-    const cell = store.cursor.value;
-    const current = frame.value;
-    if (!cell || !current || !element.current) return;
-    const { across, end, x, y } = places(current);
-    const { plot, shares } = current.layout;
-    const whole = shares.x + shares.w;
-    const left = Math.round(x(cell.column)) - 12;
-    const right = Math.round(x(cell.column) + Math.max(across, 2)) + 12;
-    const middle = Math.round((y(cell.row) + end(cell.row + 1)) / 2);
-    const sideways = left + right > whole ? `max(0px, ${left}px - 100%)` : `min(${right}px, ${whole}px - 100%)`;
-    element.current.style.translate = `${sideways} clamp(0px, ${middle}px - 50%, ${plot.y + plot.h}px - 100%)`;
-  });
+  // `useSignalEffect` would wait for the next frame, and the next movement of the pointer would then force a layout.
+  useLayoutEffect(() => effect(() => placeTooltip(element.current)), []);
   const facts = cursorFacts.value;
   return (
     <div aria-live="polite">

@@ -147,11 +147,15 @@ export const strip = computed(() => {
   const place = (at: number) => 2 * Math.round(at * 1.31);
   return all.map((_, at) => all[at < 96 ? 255 - place(at) : at < 160 ? SAME : place(at - 160) + 4]);
 });
-const pixels = computed(() => {
+function scaled(): Uint32Array {
   const { steps } = store.scale.value;
   const colours = store.colours.value;
-  const out = isUnusual.value ? shades.value.slice() : new Uint32Array(CODES);
-  if (!isUnusual.value) for (let code = 0; code < CODES; code++) out[code] = colours[steps[code]];
+  const out = new Uint32Array(CODES);
+  for (let code = 0; code < CODES; code++) out[code] = colours[steps[code]];
+  return out;
+}
+const pixels = computed(() => {
+  const out = isUnusual.value ? shades.value.slice() : scaled();
   // Transparent: `drawChart` paints what is under cells without traffic.
   out[0] = 0;
   return out;
