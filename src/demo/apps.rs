@@ -3,7 +3,10 @@
 
 use std::{collections::BTreeMap, f64::consts::TAU, fmt::Write};
 
-use super::traffic::{Incident, events, random, seconds};
+use super::{
+    chance::{events, random, seconds},
+    incidents::Incident,
+};
 use crate::{elastickv::REDIS_DURATIONS, questions::StoredKey};
 
 /// The length of a window. With shorter ones, most applications would have no sample in most windows.

@@ -7,6 +7,8 @@
 //! The cluster has 256 key ranges, or one with the applications of `apps`.
 
 mod apps;
+mod chance;
+mod incidents;
 mod node;
 #[cfg(test)]
 mod tests;

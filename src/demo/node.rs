@@ -17,7 +17,8 @@ use tide::{Request, Response, StatusCode};
 
 use super::{
     HISTORY, STEP, apps,
-    traffic::{Incident, MORE, Traffic, WRITES_PER_READ, Window},
+    incidents::Incident,
+    traffic::{MORE, Traffic, WRITES_PER_READ, Window},
 };
 use crate::{
     elastickv::REDIS_DURATIONS,

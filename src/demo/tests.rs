@@ -4,8 +4,9 @@ use proptest::prelude::*;
 
 use super::{
     HISTORY, KEEP, Outages, STEP,
+    chance::{events, random},
     node::Node,
-    traffic::{GROUPS, Traffic, events, random},
+    traffic::{GROUPS, Traffic},
 };
 use crate::{
     config::{Dedupe, Step},

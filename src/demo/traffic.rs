@@ -1,15 +1,13 @@
-//! The traffic of the simulated cluster: its key ranges, its incidents and outages, and what each node counts. All of it is
+//! The traffic of the simulated cluster: its key ranges, its outages, and what each node counts. All of it is
 //! computed from a seed and the time since the start.
 
-use std::{
-    f64::consts::TAU,
-    hash::{DefaultHasher, Hash, Hasher},
-    time::Duration,
+use std::{f64::consts::TAU, time::Duration};
+
+use super::{
+    HISTORY, KEEP, Outages, STEP, apps,
+    chance::{events, random, seconds},
+    incidents::Incident,
 };
-
-use fastrand::Rng;
-
-use super::{HISTORY, KEEP, Outages, STEP, apps};
 use crate::{elastickv::RAW_KEYS, matrix::RowMeta, questions::StoredKey};
 
 /// How many Raft groups share the key space.
@@ -120,34 +118,6 @@ fn ranges(seed: u64, nodes: usize) -> Vec<Range> {
 /// Additional reads and writes per second in an incident. They are about half of all.
 pub(super) const MORE: [f64; 2] = [5_400.0, 4_200.0];
 
-/// Something that is wrong with the traffic. Between two incidents, everything is as usual.
-pub(super) struct Incident {
-    /// The first keys of the affected ranges.
-    starts: &'static [&'static [u8]],
-    /// How unequal their keys are. With 0, all have the same traffic.
-    pub(super) key_skew: f64,
-}
-
-/// One hot key, and later many keys of adjacent ranges.
-const INCIDENTS: [Incident; 2] = [
-    Incident { starts: &[b"session:a800"], key_skew: 6.0 },
-    Incident { starts: &[b"vote:25000", b"vote:37500", b"vote:50000"], key_skew: 0.0 },
-];
-
-impl Incident {
-    /// The incident at this time. The first one begins before the start of the cluster, so that users see it at once. Each
-    /// lasts 15 minutes, and five minutes later, the next one begins.
-    pub(super) fn at(at: i64) -> Option<&'static Self> {
-        let since_first = at + 180_000;
-        let is_running = since_first >= 0 && since_first % 1_200_000 < 900_000;
-        is_running.then_some(&INCIDENTS[usize::from(since_first / 1_200_000 % 2 == 1)])
-    }
-
-    fn in_range(range: &Range, at: i64) -> Option<&'static Self> {
-        Self::at(at).filter(|incident| incident.starts.contains(&range.meta.start_bytes()))
-    }
-}
-
 /// One time window of a node.
 pub(super) struct Window {
     pub(super) end: i64,
@@ -222,7 +192,8 @@ impl Traffic {
         let at = end - STEP / 2;
         let count = |(range, row): (&Range, usize)| {
             let usual = range.rate * (1.0 + 0.4 * (TAU * (seconds(at) / range.period + range.phase)).sin());
-            let ranges = Incident::in_range(range, at).map(|incident| incident.starts.iter().map(|_| 1.0).sum::<f64>());
+            let ranges =
+                Incident::in_range(&range.meta, at).map(|incident| incident.starts.iter().map(|_| 1.0).sum::<f64>());
             let [more_reads, more_writes] = ranges.map_or([0.0, 0.0], |ranges| MORE.map(|more| more / ranges));
             let share = range.clients[node] / up.iter().map(|node| range.clients[*node]).sum::<f64>();
             let leader_share = if leaders[range.group].0 == node { LEADER_SHARE } else { 0.0 };
@@ -248,7 +219,7 @@ impl Traffic {
     /// the third key a third, and so on.
     fn keys_of_range(&self, node: usize, row: usize, window: &Window) -> impl Iterator<Item = StoredKey> {
         let range = &self.ranges[row];
-        let skew = Incident::in_range(range, window.end - STEP / 2).map_or(1.0, |incident| incident.key_skew);
+        let skew = Incident::in_range(&range.meta, window.end - STEP / 2).map_or(1.0, |incident| incident.key_skew);
         let weights = (1..=KEYS_PER_RANGE).map(move |rank| f64::from(rank).powf(-skew));
         let writes = u32::try_from(window.counts[row][1]).unwrap_or(u32::MAX);
         let first = f64::from(writes) / weights.clone().sum::<f64>();
@@ -291,25 +262,4 @@ impl Traffic {
             Err(_) => 0,
         })
     }
-}
-
-/// Random numbers that can be repeated: the same words always give the same ones.
-pub(super) fn random(words: impl Hash) -> Rng {
-    let mut hasher = DefaultHasher::new();
-    words.hash(&mut hasher);
-    Rng::with_seed(hasher.finish())
-}
-
-/// A random number of events with the given mean, similar to a Poisson distribution.
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the cast limits the value, as intended")]
-pub(super) fn events(mean: f64, random: &mut Rng) -> u64 {
-    // The sum of three uniform numbers has the mean 3/2 and the standard deviation 1/2. The last number decides whether to
-    // round up or down, so that with a mean far below 1, the result is still sometimes 1.
-    let bell = random.f64() + random.f64() + random.f64() - 1.5;
-    (mean + bell * 2.0 * mean.sqrt() * mean.min(1.0) + random.f64()) as u64
-}
-
-#[expect(clippy::cast_precision_loss, reason = "these times lie far below 2^52 ms")]
-pub(super) fn seconds(millis: i64) -> f64 {
-    millis as f64 / 1000.0
 }
