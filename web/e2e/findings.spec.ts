@@ -1,5 +1,5 @@
 // What is wrong, and the way to its place in the picture. The test answers in place of the daemon.
-import type { BrowserContextOptions, Page } from "playwright-core";
+import type { BrowserContextOptions, Page, Route } from "playwright-core";
 import { describe, expect, test } from "vitest";
 import { expectAccessible } from "./support/axe";
 import { answerWithFindings, type Found, hotRange, pastSurge } from "./support/findings";
@@ -34,6 +34,25 @@ const top = (page: Page) => page.getByRole("region", { name: "What is wrong" });
 const sentence = (page: Page) => top(page).getByRole("button", { name: /^Writes to tenant-04/ });
 
 describe("the top of the page", () => {
+  test("shows the daemon's last findings while it searches, and then what it has found", async () => {
+    const { page } = await open([]);
+    await top(page).getByText("Nothing unusual").waitFor();
+    const searches: Route[] = [];
+    const answer = (route: Route, findings: Found[]) =>
+      route.fulfill({ json: { generated_at: new Date(now).toISOString(), complete: true, findings } });
+    await page.context().route("**/keyviz/findings?*", async (route) => {
+      if (route.request().url().includes("recent=true")) await answer(route, [hotRange(now)]);
+      else searches.push(route);
+    });
+    await page.reload();
+    await sentence(page).waitFor();
+    await expect.poll(() => searches.length).toBeGreaterThan(0);
+    await answer(searches[0], [pastSurge(now)]);
+    await top(page)
+      .getByRole("heading", { name: /as high as usual/ })
+      .waitFor();
+  });
+
   test.each([1280, 360])("says what is wrong and what helps, %i pixels wide", async (width) => {
     const { page } = await open([hotRange(now), pastSurge(now)], "", { viewport: { width, height: 800 } });
     await sentence(page).waitFor();
@@ -49,7 +68,7 @@ describe("the top of the page", () => {
     await top(page).getByRole("button", { name: "Copy for chat" }).click();
     await top(page).getByRole("button", { name: "Copied" }).waitFor();
     for (const part of [/^Writes to tenant-04/, command, /#finding=hot_range/]) expect(await copied()).toMatch(part);
-    await top(page).getByRole("button", { name: "Command…" }).click();
+    await top(page).getByRole("button", { name: "Show command" }).click();
     await page.getByRole("button", { name: "Copy", exact: true }).click();
     await expect.poll(copied).toBe(command);
     await expectAccessible(page, "the commands");

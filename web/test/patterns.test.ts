@@ -1,11 +1,12 @@
 import { beforeEach, expect, test } from "vitest";
+import { changeShades, SAME } from "../src/data/changes";
 import { decode } from "../src/data/decode";
 import type { Finding, Subject } from "../src/data/findings";
 import { joinFrom } from "../src/data/join";
 import { matches } from "../src/data/patterns";
 import { latest } from "../src/state/findings";
 import * as store from "../src/state/store";
-import { excess, named } from "../src/state/unusual";
+import { excess, isPaleColumn, named } from "../src/state/unusual";
 import { cellFacts } from "../src/text/cell";
 import { answer } from "./fixtures";
 
@@ -77,6 +78,22 @@ test("the unusual part of the total is what is above the daemon's baseline", () 
   store.statsView.value = store.visible.value;
   find({ kind: "pattern", pattern: "shop.example:job:*", name: "" }, {}, { "pattern:shop.example:job:*": 2 });
   expect([excess.value[4], excess.value[5]]).toEqual([0, 660 - 120]);
+});
+
+test("while a warning lasts, the total of those that have ended is pale", () => {
+  find({ kind: "pattern", pattern: "lock:*", name: "" }, { since_unix_ms: MINUTE, until_unix_ms: 3 * MINUTE });
+  const ended = latest.value?.findings ?? [];
+  expect(isPaleColumn.value(2)).toBe(false);
+  find({ kind: "pattern", pattern: "shop.example:job:*", name: "" });
+  latest.value = latest.value && { ...latest.value, findings: [...latest.value.findings, ...ended] };
+  expect([isPaleColumn.value(2), isPaleColumn.value(7)]).toEqual([true, false]);
+});
+
+test("in a comparison, a few samples more are chance, unless the daemon calls the pattern changed", () => {
+  const compared = rows.map((one) => ({ ...one, before: columns.map(() => 12) }));
+  const more = { approximate: true, changes: [], pattern_changes: [{ bucket_id: rows[2].bucket_id }] };
+  const shades = changeShades(decode(answer(columns, compared, more), true));
+  expect([1, 2, 3].map((row) => shades[row * columns.length + 9] > SAME)).toEqual([false, true, true]);
 });
 
 test("an open pattern has its 30 busiest keys", () => {

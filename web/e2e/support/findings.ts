@@ -72,7 +72,7 @@ export function pastSurge(now: number): Found {
   });
 }
 
-/** Answers in place of the daemon. Returns the list of the queries. */
+/** Answers in place of the daemon. Returns the queries that start a search. */
 export async function answerWithFindings(
   page: Page,
   now: number,
@@ -81,7 +81,9 @@ export async function answerWithFindings(
 ): Promise<URLSearchParams[]> {
   const asked: URLSearchParams[] = [];
   await page.context().route("**/keyviz/findings?*", async (route) => {
-    asked.push(new URL(route.request().url()).searchParams);
+    const query = new URL(route.request().url()).searchParams;
+    if (query.has("recent")) return route.fulfill({ status: 204 });
+    asked.push(query);
     const json = { generated_at: new Date(now).toISOString(), step_ms: MINUTE, complete: true, findings, quiet };
     await route.fulfill({ json });
   });

@@ -97,6 +97,9 @@ export function headlineOf({ findings, generated_at }: Findings): Finding | unde
   return lasting.find(isUrgent) ?? ended[0] ?? lasting.find(hasRows);
 }
 
+/** Nodes count no cells for large reads such as `HGETALL` and `Scan`, so no series shows them better than another. */
+export const isInCells = ({ kind }: Finding) => kind !== "costly";
+
 export const isAboutKeys = (subject?: Subject) => ["key", "pattern", "table"].includes(subject?.kind ?? "");
 
 /** How links name a finding: `kind:series:since`, then what it is about. For an older daemon, that is its first row. */

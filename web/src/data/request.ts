@@ -71,6 +71,9 @@ export function findingsUrl(from?: number, to?: number): string {
   return `${API}/findings?${withTimes(new URLSearchParams({ baselines: "true" }), from, to)}`;
 }
 
+/** What the daemon last found for its alerts. It needs no search for this. If it has nothing, the answer has no body. */
+export const RECENT_FINDINGS_URL = `${API}/findings?recent=true&baselines=true`;
+
 /** The address of a file with all series. `keyviz-fanout open` shows it. */
 export function exportUrl(from?: number, to?: number): string {
   return `${API}/export?${withTimes(new URLSearchParams(), from, to)}`;

@@ -50,6 +50,8 @@ export interface Frame {
   failing: Block | null;
   /** The unusual part of the sum of each column. */
   excess: Float64Array;
+  /** Whether all warnings about a column have ended, and the page is about one that lasts. */
+  isPale(column: number): boolean;
   /** When the incident in the picture began and ended. */
   turns: { time: number; name: string }[];
   /** How long a command took. Null if it is not known. */

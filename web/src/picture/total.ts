@@ -2,7 +2,7 @@
 
 import { isGap, runs } from "../data/gaps";
 import { expectedColumns, isUnaligned } from "../data/matrix";
-import { span, unitOf } from "../text/numbers";
+import { unitOf } from "../text/numbers";
 import { write } from "./axes";
 import type { Frame } from "./chart";
 import { places } from "./chart";
@@ -12,6 +12,8 @@ import { placeOfTime } from "./view";
 
 /** In pixels. */
 const LINE = 2;
+/** About as pale as the cells of a warning that has ended. */
+const PALE = 0.35;
 
 export function drawTotal(into: CanvasRenderingContext2D, frame: Frame): void {
   const { excess, layout, matrix, palette, stats, view } = frame;
@@ -30,7 +32,7 @@ export function drawTotal(into: CanvasRenderingContext2D, frame: Frame): void {
   into.fill(quiet);
   into.save();
   // What is unusual stands on top. Where traffic is missing, a line shows the usual height.
-  const [more, less] = [new Path2D(), new Path2D()];
+  const [more, earlier, less] = [new Path2D(), new Path2D(), new Path2D()];
   const top = (value: number) => total.y + total.h * (1 - value / most);
   const { x } = places(frame);
   eachBin(from, to, total.w, (low, high) => {
@@ -39,10 +41,14 @@ export function drawTotal(into: CanvasRenderingContext2D, frame: Frame): void {
     const [left, right] = [Math.round(Math.max(x(low), total.x)), Math.round(Math.min(x(high), total.x + total.w))];
     const [a, b] = [top(all(at)), top(usual(at))];
     const height = excess[at] > 0 || matrix.before ? Math.abs(a - b) : LINE;
-    (excess[at] > 0 ? more : less).rect(left, Math.min(a, b), Math.max(right - left, 1), height);
+    const path = excess[at] < 0 ? less : frame.isPale(at) ? earlier : more;
+    path.rect(left, Math.min(a, b), Math.max(right - left, 1), height);
   });
   into.fillStyle = palette.hot;
   into.fill(more);
+  into.globalAlpha = PALE;
+  into.fill(earlier);
+  into.globalAlpha = 1;
   into.fillStyle = palette.less;
   into.fill(less);
   // A white line breaks the bars that are higher than there is room for.
@@ -78,36 +84,38 @@ export interface Latency {
   name: string;
   /** It is the incident. */
   isSlow: boolean;
-  /** Milliseconds, with the end of their window. */
-  values: { time: number; ms: number | null }[];
+  /** With the end of their window. */
+  values: { time: number; value: number | null }[];
+  /** A value with its unit. */
+  text(value: number): string;
 }
 
-/** A thin line under the total: how long a command takes for clients. */
+/** A thin line under the total: how long a command takes for clients, or how many items they scan. */
 export function drawLatency(into: CanvasRenderingContext2D, frame: Frame): void {
   const { latency, layout, matrix, palette, step } = frame;
   const { plot } = layout;
   const { y, h } = layout.latency;
   if (!latency || h === 0) return;
   const { x } = places(frame);
-  const most = latency.values.reduce((most, { ms }) => Math.max(most, ms ?? 0), 0) || 1;
+  const most = latency.values.reduce((most, { value }) => Math.max(most, value ?? 0), 0) || 1;
   const line = new Path2D();
   // A short time without this command is no gap.
   const [first, second] = latency.values;
   const near = 3.5 * (second?.time - first?.time);
   let last = Number.NEGATIVE_INFINITY;
-  for (const { time, ms } of latency.values) {
+  for (const { time, value } of latency.values) {
     const at = x(placeOfTime(matrix.columns, step, time) - 0.5);
     if (at < plot.x || at > plot.x + plot.w) continue;
-    if (ms === null) continue;
-    line[time - last < near ? "lineTo" : "moveTo"](at, y + (h - 2) * (1 - ms / most) + 1);
+    if (value === null) continue;
+    line[time - last < near ? "lineTo" : "moveTo"](at, y + (h - 2) * (1 - value / most) + 1);
     last = time;
   }
   const colour = latency.isSlow ? palette.hot : palette.text;
   into.strokeStyle = colour;
   into.lineWidth = latency.isSlow ? 2.5 : 1.5;
   into.stroke(line);
-  const now = latency.values.slice(-4).findLast(({ ms }) => ms !== null)?.ms;
-  write(into, frame, y + h / 2, latency.name, now ? span(now) : "", colour);
+  const now = latency.values.slice(-4).findLast(({ value }) => value !== null)?.value;
+  write(into, frame, y + h / 2, latency.name, now ? latency.text(now) : "", colour);
 }
 
 function inView({ matrix, view }: Frame): [from: number, to: number] {

@@ -2,6 +2,7 @@
 
 import { computed } from "@preact/signals";
 import type { Finding } from "../data/findings";
+import { idOf } from "../data/findings";
 import type { NodeEvent } from "../data/history";
 import type { Series } from "../data/matrix";
 import { spacingMs } from "../data/matrix";
@@ -70,11 +71,13 @@ export const happened = computed<TimeEvent[]>(() => {
   return [...all.filter(isShown), ...usual].sort((a, b) => a.time - b.time);
 });
 
-/** Those with a mark in the picture. The finding at the top of the page has a line of its own. */
+const isMain = (one: Finding) => main.value && (one === main.value || one.part_of === idOf(main.value));
+
+/** Those with a mark in the picture. The finding at the top of the page has a line of its own, also for its parts. */
 export const events = computed(() =>
   happened.value.filter(
     ({ finding, series }) =>
       (!series || series === matrix.value?.series) &&
-      (!finding || (finding !== main.value && finding.kind !== "leader_skew")),
+      (!finding || (!isMain(finding) && finding.kind !== "leader_skew")),
   ),
 );

@@ -2,10 +2,10 @@
 
 import { batch, computed, effect, signal, untracked } from "@preact/signals";
 import type { Finding, Findings } from "../data/findings";
-import { findingOf, headlineOf, idOf, USUAL_MS } from "../data/findings";
+import { findingOf, headlineOf, idOf, isInCells, USUAL_MS } from "../data/findings";
 import { SERIES } from "../data/matrix";
 import type { Failure } from "../data/request";
-import { findingsUrl, getJson } from "../data/request";
+import { findingsUrl, getJson, RECENT_FINDINGS_URL } from "../data/request";
 import { findingCell, zoomToFinding } from "../picture/finding";
 import { inspect } from "./cause";
 import { askedRows, preferredRows, rowsBy } from "./history";
@@ -172,10 +172,11 @@ function follow(): void {
   const next = store.saved.value
     ? store.range.peek()
     : rangeWith(found.since_unix_ms, store.daemonTime.peek(), store.range.peek());
-  if (store.series.peek() === found.series && store.range.peek() === next) return;
+  const series = isInCells(found) ? found.series : store.series.peek();
+  if (store.series.peek() === series && store.range.peek() === next) return;
   store.changeByPage();
   batch(() => {
-    store.series.value = found.series;
+    store.series.value = series;
     if (next.kind === "last") store.range.value = next;
   });
 }
@@ -210,10 +211,19 @@ export async function askForFindings(): Promise<void> {
   });
 }
 
+/** Shows the daemon's last findings until its search has ended. Returns whether it had some. */
+async function askForRecent(): Promise<boolean> {
+  // They may lack the finding of a link.
+  if (finding.peek()) return false;
+  const answer = await getJson<Findings | null>(RECENT_FINDINGS_URL);
+  if ("json" in answer) latest.value = latest.peek() ?? answer.json;
+  return latest.peek() !== null;
+}
+
 /** Asks at once, and then when new data arrives, but not each time. The promise is for the first answer. */
 export function followFindings(): Promise<void> {
   followLink(store.initial);
-  const first = askForFindings();
+  const [recent, searched] = [askForRecent(), askForFindings()];
   effect(() => {
     const isUnknown = findingsFailure.peek()?.status === 404 && askedGeneration === store.generation.value;
     if (!store.receivedAt.value || document.hidden || isUnknown || Date.now() - askedAt < period()) return;
@@ -226,7 +236,7 @@ export function followFindings(): Promise<void> {
   });
   effect(showPlace);
   effect(follow);
-  return first;
+  return Promise.race([searched, recent.then((isShown) => (isShown ? undefined : searched))]);
 }
 
 let earlierRange = "";

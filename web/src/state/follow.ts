@@ -38,10 +38,10 @@ export function follow<T>(
 const NEWER_MS = 15_000;
 
 /** Asks for the time of the picture. `path` ends with `?` or `&`. */
-export function followPicture<T>(path: string, take: (answer: T | null) => void): void {
+export function followPicture<T>(path: string, take: (answer: T | null) => void, isWanted = () => true): void {
   const ends = () => [matrix.value?.columns[0] ?? 0, matrix.value?.columns.at(-1) ?? 0];
   follow<T>(
-    () => (ends()[0] ? String(ends().map((time) => Math.floor(time / NEWER_MS))) : null),
+    () => (ends()[0] && isWanted() ? String(ends().map((time) => Math.floor(time / NEWER_MS))) : null),
     () => `${path}from_unix_ms=${ends()[0]}&to_unix_ms=${ends()[1] + 1}`,
     take,
   );

@@ -182,6 +182,13 @@ export const excess = computed(() => {
   return out;
 });
 
+/** See `Frame.isPale`. */
+export const isPaleColumn = computed(() => {
+  const strong = found.value.filter(({ isPale }) => !isPale);
+  const isCompared = !!store.matrix.value?.before;
+  return (at: number) => !isCompared && !strong.some(({ column, columnEnd }) => column <= at && at < columnEnd);
+});
+
 /** How far the pass through all keys is that the top of the page is about. Null if that is not clear. */
 export const scanned = computed<{ part: number; left: string } | null>(() => {
   const current = store.matrix.value;

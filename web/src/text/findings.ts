@@ -28,17 +28,20 @@ export function whenText(finding: Finding, now: number, utc: boolean): string {
 /** Seconds matter only in the first minute. */
 const roughly = (ms: number) => span(ms < 60_000 ? Math.max(ms, 1000) : Math.round(ms / 60_000) * 60_000);
 
+/** Most rates are estimates, so a third digit would only be noise. */
+const plain = (value: number) => figure(value < 100 ? Number(value.toPrecision(2)) : value);
+
 /** Its rate now with its unit, and the usual one. Empty if the daemon does not say it. */
 export function ratesOf({ rate = 0, unit = "", until_unix_ms, usual_rate = 0 }: Finding): [now: string, usual: string] {
   if (!unit) return ["", ""];
   const text = (value: number) => withUnit(value, unit);
-  const usual = usual_rate ? (unit.startsWith("bytes") ? text : figure)(usual_rate) : "none";
+  const usual = usual_rate ? (unit.startsWith("bytes") ? text : plain)(usual_rate) : "none";
   return [text(rate), `${until_unix_ms === null ? "" : "then, "}usually ${usual}`];
 }
 
 /** For example `527 requests/s` or `1.20 MiB/s`. */
 export const withUnit = (value: number, unit: string) =>
-  unit.startsWith("bytes") ? bytes(value) + unit.slice(5) : `${figure(value)} ${unit}`;
+  unit.startsWith("bytes") ? bytes(value) + unit.slice(5) : `${plain(value)} ${unit}`;
 
 /** What is hot, as people call it. */
 export const nameOf = ({ name = "", subject }: Finding) => (subject && "name" in subject ? subject.name : name);

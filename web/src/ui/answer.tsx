@@ -28,7 +28,7 @@ import { busiest, loads, scanned } from "../state/unusual";
 import { ratesOf, timeText, whenText, withClock, withUnit } from "../text/findings";
 import { shorten } from "../text/keys";
 import { gapTexts, missingNames } from "../text/nodes";
-import { isBytes, noun, percent, span, unitOf } from "../text/numbers";
+import { isBytes, noun, percent, plural, span, unitOf } from "../text/numbers";
 import { timeAmong } from "../text/times";
 import { adviceFor } from "./advice";
 import { MissingNodes } from "./banners";
@@ -75,7 +75,7 @@ export function Answer() {
         <div class="answer-more">
           <List
             id="findings"
-            text={shown ? `${lasting.length} more` : "Perhaps normal…"}
+            text={shown ? plural(lasting.length, "more finding") : "Perhaps normal…"}
             entries={lasting.map(entryOf)}
           />
           <List id="story" text={`What happened: ${story.length}`} entries={story} />
@@ -251,7 +251,7 @@ function What({ finding, generatedAt }: { finding: Finding; generatedAt: number 
       <div class="answer-facts">
         {now && kind !== "node_down" && (
           <p>
-            <strong>{now}</strong> {usual}{" "}
+            <strong>{now}</strong> <span class="answer-usual">{usual}</span>{" "}
             {hasHistory.value && !store.saved.value && subject?.kind !== "node" && (
               <button type="button" class="link" onClick={() => compareFinding(finding)}>
                 Compare with before
@@ -311,7 +311,7 @@ function Help({ finding, absent }: { finding: Finding | undefined; absent: Absen
   const what = left ? `Wait: it is over in about ${left}.` : finding?.first_step || advice[0]?.text;
   const lines = advice.filter(({ command }) => command).length;
   const isAll = lines === 0 && advice.every(({ text }) => text === what);
-  const text = lines > 1 ? `${lines} commands…` : "Command…";
+  const text = lines > 1 ? "Show commands" : "Show command";
   const isOver = finding && toneOf(finding) === "ended";
   return (
     <section class="answer-help" aria-label="What helps">
@@ -336,7 +336,7 @@ function Help({ finding, absent }: { finding: Finding | undefined; absent: Absen
       )}
       <div class="group">
         {finding && !isAll && (
-          <Popover id="advice" text={lines ? text : "All steps…"} isLarge>
+          <Popover id="advice" text={lines ? text : "Show all steps"} isLarge>
             <h3>What helps</h3>
             <ul class="advice">
               {advice.map(({ text, command }) => (

@@ -3,7 +3,10 @@
 import { computed, effect, signal } from "@preact/signals";
 import { SAME } from "../data/changes";
 import { CODES } from "../data/codes";
+import { isInCells } from "../data/findings";
+import type { Matrix } from "../data/matrix";
 import { spacingMs, windowMs } from "../data/matrix";
+import type { WindowStats } from "../data/stats";
 import { recentOf } from "../data/stats";
 import { Bands, HOT } from "../picture/bands";
 import type { Frame } from "../picture/chart";
@@ -20,12 +23,13 @@ import { events } from "../state/events";
 import { latest, main } from "../state/findings";
 import { lanes } from "../state/lanes";
 import { isUtc, theme } from "../state/prefs";
+import { scans } from "../state/scans";
 import * as store from "../state/store";
-import { cells, changed, excess, failing, named } from "../state/unusual";
+import { cells, changed, excess, failing, isPaleColumn, named } from "../state/unusual";
 import { startText } from "../text/keys";
 import type { Group } from "../text/names";
 import { sectionsOf } from "../text/names";
-import { amount, rough } from "../text/numbers";
+import { amount, brief, rough, span } from "../text/numbers";
 import { minuteAmong } from "../text/times";
 
 /** Size of the chart's box in CSS pixels. */
@@ -36,6 +40,9 @@ const SLOW = ["slow", "slow_tail", "costly", "node_slow"];
 /** That of the command that the top of the page is about, or else of the slowest common one. */
 const latency = computed<Latency | null>(() => {
   const { kind = "", subject, until_unix_ms } = main.value ?? {};
+  const lasts = until_unix_ms === null;
+  if (scans.value)
+    return { name: "scanned items", isSlow: lasts, values: scans.value, text: (rate) => `${brief(rate)}/s` };
   const own =
     subject?.kind === "command" && commands.value?.commands.find(({ command }) => command === subject.command);
   const command = (own && newest(own.median_ms) !== null && own) || slowest.value[0];
@@ -43,11 +50,13 @@ const latency = computed<Latency | null>(() => {
   const times = commands.value?.column_unix_ms ?? [];
   const isTail = kind === "slow_tail";
   // There is room for one short name.
-  const where = measuredOn.value.length > 8 ? " (partly)" : measuredOn.value;
+  const where = measuredOn.value.length > 8 ? ", some nodes" : `${measuredOn.value}${isTail ? "" : " takes"}`;
   return {
-    name: `${command.command}${where}${isTail ? ", 99%" : " takes"}`,
-    isSlow: SLOW.includes(kind) && until_unix_ms === null,
-    values: times.map((time, at) => ({ time, ms: (isTail ? command.p99_ms : command.median_ms)[at] ?? null })),
+    name: `${command.command}${where}${isTail ? ", 99%" : ""}`,
+    // Large reads say nothing about the time of another command.
+    isSlow: SLOW.includes(kind) && lasts && (!!own || kind !== "costly"),
+    values: times.map((time, at) => ({ time, value: (isTail ? command.p99_ms : command.median_ms)[at] ?? null })),
+    text: span,
   };
 });
 const hasEvents = computed(() => events.value.length > 0);
@@ -177,13 +186,20 @@ const clock = (ms: number) => {
 };
 const turns = computed(() => {
   const found = main.value;
-  if (!found || (found.series && found.series !== store.matrix.value?.series)) return [];
+  if (!found || (found.series && isInCells(found) && found.series !== store.matrix.value?.series)) return [];
   const { kind, since_unix_ms: since, until_unix_ms: until } = found;
   // Another leader does not change the traffic, so there is nothing to see.
   if (kind === "leader_skew") return [];
   const ended = until === null ? [] : [{ time: until, name: `Ended ${clock(until)}` }];
   return [{ time: since, name: `${kind === "errors" ? "Errors began" : "Began"} ${clock(since)}` }, ...ended];
 });
+
+/** Sampled rows have the rate of the last minute beside them, so their total has it, too. */
+function newestTotal(matrix: Matrix, { all, columnTotals, latestColumn }: WindowStats): number {
+  const { rows, to } = recentOf(matrix);
+  if (matrix.by === "range" || latestColumn !== to - 1) return columnTotals[latestColumn] ?? 0;
+  return all.reduce((sum, { row }) => sum + rows[row], 0);
+}
 
 /** Everything that the next frame shows, or null if there is nothing to show. */
 export const frame = computed<Frame | null>(() => {
@@ -221,12 +237,13 @@ export const frame = computed<Frame | null>(() => {
     ],
     failing: failing.value,
     excess: excess.value,
+    isPale: isPaleColumn.value,
     turns: turns.value,
     latency: latency.value,
     recent,
     totalRate: matrix.comparison
       ? difference((matrix.comparison.rate ?? 0) - (matrix.comparison.rate_before ?? 0))
-      : speed(stats?.columnTotals[stats.latestColumn] ?? 0),
+      : speed(stats ? newestTotal(matrix, stats) : 0),
     isNow: !store.isPastRange.value && !store.hasOldData.value && !store.saved.value && !store.failure.value,
   };
 });
