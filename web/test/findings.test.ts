@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { decode } from "../src/data/decode";
-import { type Finding, findingOf, headlineOf, idOf } from "../src/data/findings";
+import { type Finding, findingOf, headlineOf, idOf, linkOf } from "../src/data/findings";
 import type { Matrix } from "../src/data/matrix";
 import { findingBlock, findingCell, zoomToFinding } from "../src/picture/finding";
 import { DEFAULTS, includeLinkedTimes, type Range, rangeWith, read, write } from "../src/state/url";
@@ -79,14 +79,19 @@ describe("a link", () => {
     expect(findingOf([key], `hot_range:write_bytes:${NOW - 2 * HOUR}:route:2`)).toBeUndefined();
   });
 
-  test("tells apart two nodes that stopped at the same time", () => {
-    const down = (node: string, since: number) =>
-      finding({ kind: "node_down", id: `node_down:writes:${since}:${node}`, since_unix_ms: since, bucket_ids: [] });
-    const both = [down("n2", NOW), down("n3", NOW)];
-    expect(findingOf(both, idOf(both[1]))).toBe(both[1]);
-    expect(findingOf(both, idOf(down("n3", NOW - MINUTE)))).toBe(both[1]);
-    expect(findingOf(both, idOf(down("n1", NOW)))).toBeUndefined();
-    expect(findingOf(both, `node_down:writes:${NOW}`)).toBe(both[0]);
+  test("has a name if another finding has the same id", () => {
+    const down = (name: string) => finding({ kind: "node_down", name, since_unix_ms: NOW, bucket_ids: [] });
+    const both = [down("n2"), down("n:3~a")];
+    const link = linkOf(both[1], both);
+    expect([link, linkOf(both[1], [both[1]])]).toEqual([`node_down:writes:${NOW}~n:3~a`, idOf(both[1])]);
+    expect(findingOf(both, read(write({ ...DEFAULTS, finding: link })).finding)).toBe(both[1]);
+    expect(findingOf([both[0]], link)).toBeUndefined();
+    expect(findingOf(both, idOf(both[1])), "as in earlier links").toBe(both[0]);
+  });
+
+  test("with the name of a key leads to its range for those who may not see keys", () => {
+    const range = finding({ name: "a–b", subject: { kind: "ranges", name: "a–b" } });
+    expect(findingOf([range], `${idOf(range)}~user:1`)).toBe(range);
   });
 
   test("without a time means the finding that lasts", () => {

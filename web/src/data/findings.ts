@@ -16,8 +16,6 @@ export type Subject =
 
 /** Older daemons and their saved incidents lack the optional fields. Then the page shows the `summary`. */
 export interface Finding {
-  /** See `idOf`. */
-  id?: string;
   /** For example `hot_range`. A newer daemon may know more kinds. */
   kind: string;
   severity: "warning" | "info";
@@ -102,26 +100,37 @@ export const isInCells = ({ kind }: Finding) => kind !== "costly";
 
 export const isAboutKeys = (subject?: Subject) => ["key", "pattern", "table"].includes(subject?.kind ?? "");
 
-/** How links name a finding: `kind:series:since`, then what it is about. For an older daemon, that is its first row. */
-export const idOf = ({ id, kind, series, since_unix_ms, bucket_ids }: Finding) =>
-  id ?? [kind, series, since_unix_ms, ...bucket_ids.slice(0, 1)].join(":");
+/** `kind:series:since`, then its first row, if it has one. */
+export const idOf = ({ kind, series, since_unix_ms, bucket_ids }: Finding) =>
+  [kind, series, since_unix_ms, ...bucket_ids.slice(0, 1)].join(":");
 
-const aboutOf = (id: string) => id.split(":").slice(3).join(":");
+/** How links name a finding. Hot keys of one range can share an id, and so can nodes. Then `~` and its name follow. */
+export function linkOf(finding: Finding, all: Finding[]): string {
+  const id = idOf(finding);
+  return all.some((one) => one.name !== finding.name && idOf(one) === id) ? `${id}~${finding.name}` : id;
+}
 
 /** The start can move a little, for example when a slow node reports, or when the history has longer windows. */
 const SHIFT_MS = 1_200_000;
 
-/** The finding with this id. If the id has no time, as in links from alerts, it is the most important one. */
-export function findingOf(all: Finding[], id: string): Finding | undefined {
-  const [kind, series, since] = id.split(":");
-  const about = aboutOf(id);
-  const isSame = (one: Finding) => !about || one.bucket_ids.includes(about) || aboutOf(idOf(one)) === about;
+/** The finding of a link. If the link has no time, as those from alerts, it is the most important one. */
+export function findingOf(all: Finding[], link: string): Finding | undefined {
+  const [id, name] = link.split(/~(.*)/s);
+  if (name === undefined) return withId(all, id);
+  const named = all.filter((one) => one.name === name);
+  // Who may not see user keys gets their ranges.
+  const ranges = all.filter(({ subject }) => subject?.kind === "ranges");
+  return withId(named, id) ?? withId(ranges, id);
+}
+
+function withId(all: Finding[], id: string): Finding | undefined {
+  const [kind, series, since, ...row] = id.split(":");
+  const isSame = ({ bucket_ids }: Finding) => row.length === 0 || bucket_ids.includes(row.join(":"));
   const same = all.filter((one) => one.kind === kind && one.series === series && isSame(one));
   if (!since) return same.find(({ until_unix_ms }) => until_unix_ms === null) ?? same[0];
   const shift = ({ since_unix_ms }: Finding) => Math.abs(since_unix_ms - Number(since));
   const nearest = (among: Finding[]) =>
     among.filter((one) => shift(one) <= SHIFT_MS).sort((a, b) => shift(a) - shift(b))[0];
   // Later windows can show that a hot range is one hot key. Then the link of an alert still leads to the same incident.
-  const exact = same.find((one) => idOf(one) === id);
-  return exact ?? nearest(same) ?? (about ? nearest(all.filter(isSame)) : undefined);
+  return nearest(same) ?? (row.length > 0 ? nearest(all.filter(isSame)) : undefined);
 }

@@ -2,7 +2,7 @@
 
 import { batch, computed, effect, signal, untracked } from "@preact/signals";
 import type { Finding, Findings } from "../data/findings";
-import { findingOf, headlineOf, idOf, isInCells, USUAL_MS } from "../data/findings";
+import { findingOf, headlineOf, isInCells, linkOf, USUAL_MS } from "../data/findings";
 import { SERIES } from "../data/matrix";
 import type { Failure } from "../data/request";
 import { findingsUrl, getJson, RECENT_FINDINGS_URL } from "../data/request";
@@ -32,6 +32,8 @@ export const known = computed(() => {
   const old = earlier.value?.filter(({ until_unix_ms }) => until_unix_ms !== null && until_unix_ms < from);
   return [...findings, ...(old ?? [])];
 });
+/** What names a finding in the address. */
+export const linkName = (found: Finding) => linkOf(found, known.peek());
 export const chosen = computed(() => findingOf(known.value, finding.value));
 /** The address has a finding that the daemon does not know, or not any more. */
 export const isGone = computed(() => finding.value !== "" && !chosen.value && latest.value !== null && !!earlier.value);
@@ -56,7 +58,7 @@ export function followLink({ cell, compare, finding: id, zoom }: PageState): voi
 export function openFinding(found: Finding): void {
   store.beginStep();
   batch(() => {
-    finding.value = idOf(found);
+    finding.value = linkName(found);
     turnTo(found, true);
   });
 }
@@ -66,7 +68,7 @@ const LEAST_MS = 300_000;
 /** Compares the time of a finding with the time just before it. */
 export function compareFinding(found: Finding): void {
   batch(() => {
-    finding.value = idOf(found);
+    finding.value = linkName(found);
     turnTo(found, false);
     compareBetween(found.since_unix_ms, found.until_unix_ms ?? store.daemonTime.peek());
   });

@@ -139,11 +139,11 @@ export function read(text: string): PageState {
   };
 }
 
-const FINDING = new RegExp(`^[a-z_]+:(${SERIES.join("|")})(:\\d{1,15}(:.{1,200})?)?$`);
+const FINDING = new RegExp(`^[a-z_]+:(${SERIES.join("|")})(:\\d{1,15}(:.{1,200})?)?(~.*)?$`);
 
 /** A link to a finding needs neither a series nor a time range. `since` is 0 if the link has no time. */
 function partsOf(finding: string): { series: Series; since: number } {
-  const [, series, since] = finding.split(":");
+  const [, series, since] = finding.split("~")[0].split(":");
   return { series: (series as Series) || DEFAULTS.series, since: Number(since ?? 0) };
 }
 

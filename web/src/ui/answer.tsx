@@ -18,6 +18,7 @@ import {
   isGone,
   known,
   latest,
+  linkName,
   main,
   openFinding,
 } from "../state/findings";
@@ -42,7 +43,7 @@ export function Answer() {
   // If the daemon's own finding says it, once is enough.
   const isSaid = found?.kind === "node_down" && found.until_unix_ms === null;
   const absent = isSaid ? null : absentNodes();
-  const first = useMemo(() => found?.summary, [found && idOf(found)]);
+  const first = useMemo(() => found?.summary, [found && linkName(found)]);
   const isUnknown = findingsFailure.value?.status === 404;
   if ((isUnknown && !absent) || (!answer && !store.matrix.value && store.failure.value)) return null;
   const generatedAt = Date.parse(answer?.generated_at ?? "") || store.daemonTime.value;
@@ -363,7 +364,7 @@ function Help({ finding, absent }: { finding: Finding | undefined; absent: Absen
 function chatText(finding: Finding): string {
   const { advice, summary } = finding;
   const helps = advice.flatMap(({ text, command }) => [text, ...(command ? [`    ${command}`] : [])]);
-  return [summary, "", "What helps:", ...helps, "", linkTo(idOf(finding))].join("\n");
+  return [summary, "", "What helps:", ...helps, "", linkTo(linkName(finding))].join("\n");
 }
 
 /** If all is well, the same place says how much traffic that is. */

@@ -2,11 +2,10 @@
 
 import { signal } from "@preact/signals";
 import type { Finding } from "../data/findings";
-import { idOf } from "../data/findings";
 import type { Matrix } from "../data/matrix";
 import { API, exportUrl, failureOf } from "../data/request";
 import { pageState } from "../state/address";
-import { main } from "../state/findings";
+import { linkName, main } from "../state/findings";
 import { bounds } from "../state/poll";
 import * as store from "../state/store";
 import type { PageState } from "../state/url";
@@ -43,7 +42,7 @@ export function Share() {
 
 /** The story of a finding, for people who were not there. */
 const reportOf = async (finding: Finding) => {
-  const answer = await fetch(`${API}/report?finding=${encodeURIComponent(idOf(finding))}`);
+  const answer = await fetch(`${API}/report?finding=${encodeURIComponent(linkName(finding))}`);
   if (!answer.ok) throw new Error("No report");
   return answer.text();
 };
@@ -54,7 +53,7 @@ export function linkTo(finding: string): string {
   const state = withFixedRange(pageState.peek(), store.matrix.peek());
   page.hash = write({
     ...state,
-    finding: finding || state.finding || (main.peek() ? idOf(main.peek() as Finding) : ""),
+    finding: finding || state.finding || (main.peek() ? linkName(main.peek() as Finding) : ""),
   });
   return page.href;
 }
