@@ -89,11 +89,11 @@ test("while a warning lasts, the total of those that have ended is pale", () => 
   expect([isPaleColumn.value(2), isPaleColumn.value(7)]).toEqual([true, false]);
 });
 
-test("in a comparison, a few samples more are chance, unless the daemon calls the pattern changed", () => {
-  const compared = rows.map((one) => ({ ...one, before: columns.map(() => 12) }));
-  const more = { approximate: true, changes: [], pattern_changes: [{ bucket_id: rows[2].bucket_id }] };
-  const shades = changeShades(decode(answer(columns, compared, more), true));
-  expect([1, 2, 3].map((row) => shades[row * columns.length + 9] > SAME)).toEqual([false, true, true]);
+test("in a comparison, a few samples more are chance, unless the pattern has changed as a whole", () => {
+  const then = (usual: number) => columns.map((_, at) => (at === 9 ? 12 : usual));
+  const compared = [60, 0].map((usual) => ({ ...pattern(`${usual}:*`), before: then(usual) }));
+  const shades = changeShades(decode(answer(columns, compared, { approximate: true, changes: [] }), true));
+  expect([0, 1].map((row) => shades[row * columns.length + 9] > SAME)).toEqual([false, true]);
 });
 
 test("an open pattern has its 30 busiest keys", () => {

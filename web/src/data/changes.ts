@@ -34,19 +34,25 @@ export function changeShades(matrix: Matrix): Uint16Array {
     const [now, then] = [values[cell], before[cell]];
     const most = Math.max(now, then);
     const difference = Math.abs(now - then);
-    const isUsual =
-      difference < least ||
-      most <= FACTOR * (most - difference) ||
-      difference ** 2 <= chance[Math.floor(cell / columns.length)] * most;
+    const isUsual = difference < least || isSame(now, then, chance[Math.floor(cell / columns.length)]);
     if (most > 0)
       out[cell] = isUsual ? SAME : 2 * Math.round(2 + 125 * (Math.log(difference) / whole) ** 2) + Number(now < then);
   }
   return out;
 }
 
-/** For each row, how much its cells differ by chance. A pattern that the daemon calls changed gets no benefit of the doubt. */
-function chanceOf({ by, comparison, rows }: Matrix): number[] {
-  const changes = [...(comparison?.changes ?? []), ...(comparison?.pattern_changes ?? [])];
-  const isSteady = (id: string) => by === "pattern" && !changes.some(({ bucket_id }) => bucket_id === id);
-  return rows.map(({ id }) => (isSteady(id) ? SAMPLES : STORED_KEYS));
+/** For each row, how much its cells differ by chance. If a pattern has changed as a whole, its cells get no benefit of the doubt. */
+function chanceOf({ before, by, columns, rows, values }: Matrix): number[] {
+  return rows.map((_, row) => {
+    if (by !== "pattern" || !before) return STORED_KEYS;
+    let [now, then] = [0, 0];
+    for (let cell = row * columns.length; cell < (row + 1) * columns.length; cell++)
+      if (before[cell] >= 0) [now, then] = [now + values[cell], then + before[cell]];
+    return isSame(now, then, SAMPLES) ? SAMPLES : STORED_KEYS;
+  });
+}
+
+function isSame(now: number, then: number, chance: number): boolean {
+  const most = Math.max(now, then);
+  return most <= FACTOR * Math.min(now, then) || (now - then) ** 2 <= chance * most;
 }
