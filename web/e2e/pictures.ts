@@ -7,6 +7,8 @@ import { Chart } from "./support/chart";
 import { startDemo } from "./support/program";
 
 const FOLDER = fileURLToPath(new URL("../../docs/", import.meta.url));
+/** Ends below the legend, so that no text is cut through. */
+const CLIP = { x: 0, y: 0, width: 1280, height: 776 };
 
 test("light and dark", async () => {
   mkdirSync(FOLDER, { recursive: true });
@@ -24,7 +26,7 @@ test("light and dark", async () => {
   for (const colorScheme of ["light", "dark"] as const) {
     await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
     await new Chart(page).settled();
-    await page.screenshot({ path: `${FOLDER}page-${colorScheme}.png`, animations: "disabled" });
+    await page.screenshot({ path: `${FOLDER}page-${colorScheme}.png`, animations: "disabled", clip: CLIP });
   }
   await close(watched);
   await Promise.all([browser.close(), demo.stop()]);
