@@ -30,13 +30,12 @@ use crate::{
     nodes::{Answers, Context, FanoutBlock, LATEST_MS, Memory},
     patterns::{Compared, Picture, at_two_times},
     query::{Coverage, Made, NotReserved, about_history, reserve, who_answers},
+    times::DAY_MS,
     words::words,
 };
 
 /// The path of comparisons.
 pub(crate) const COMPARE_PATH: &str = "/admin/api/v1/keyviz/compare";
-
-const DAY_MS: i64 = 24 * 3_600_000;
 
 /// Smaller changes are usual.
 const MIN_FACTOR: f64 = 1.5;

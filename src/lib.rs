@@ -72,6 +72,7 @@ mod report;
 pub mod session;
 mod signals;
 mod text;
+mod times;
 mod words;
 
 pub use api::{Service, app, mount};

@@ -1,7 +1,6 @@
 //! The commands that ask a daemon, or its nodes, and print the answer.
 
 use std::{
-    ffi::OsString,
     io::{self, BufWriter, IsTerminal, Write},
     path::Path,
     sync::Arc,
@@ -13,16 +12,17 @@ use jiff::Timestamp;
 use log::Level;
 use serde::Deserialize;
 use surf::StatusCode;
-use terminal_size::{Height, Width, terminal_size};
 use url::form_urlencoded;
 
 use super::{
     CommandError, FAILED, Result, USAGE,
     args::{By, ControlArgs, DaemonArgs, FindingsArgs, Format, PeersArgs, QueryArgs, ReloadArgs},
-    client::{Client, ConfigFile, ask_control, wait_for},
+    client::{Client, ask_control, wait_for},
     compare::compare,
+    config_file::ConfigFile,
     environment, failed, misused, print_lines, print_message, rows,
     session::Session,
+    terminal::{picture_options, width},
     time,
     view::{self, About, Answer, Leaders, Report, Status, text},
 };
@@ -127,23 +127,10 @@ fn render_matrix(
     }
 }
 
-/// For a picture that fills the terminal.
-pub(super) fn picture_options() -> view::heatmap::Options {
-    let other = view::heatmap::Options::default();
-    let (Width(width), Height(height)) = terminal_size().unwrap_or((Width(other.width), Height(other.height)));
-    view::heatmap::Options { width, height, colour: io::stdout().is_terminal() && has_colours(environment) }
-}
-
 /// Without the daemon's answer, only those that it has recorded.
 pub(super) fn leaders(client: &Client, answer: &Answer) -> Leaders {
     let cluster = client.get(CLUSTER_PATH, "").map(|(_, body)| body).unwrap_or_default();
     Leaders::read(&cluster, answer)
-}
-
-/// Whether the terminal supports colours, and the user has not disabled them with `$NO_COLOR`.
-fn has_colours(env: impl Fn(&str) -> Option<OsString>) -> bool {
-    let is_set = |name| env(name).is_some_and(|value| !value.is_empty());
-    !is_set("NO_COLOR") && is_set("TERM") && env("TERM").is_some_and(|term| term != "dumb")
 }
 
 /// `keyviz-fanout findings`
@@ -201,11 +188,6 @@ pub(super) fn check_data(client: &Client, (from_unix_ms, to_unix_ms): (Option<i6
 pub(super) fn read_findings(body: &[u8]) -> Result<Assessment> {
     serde_json::from_slice(body)
         .map_err(|error| failed(format!("the daemon's answer is not a list of findings: {error}")))
-}
-
-/// Terminal columns. If there is no terminal, `other`.
-pub(super) fn width(other: u16) -> u16 {
-    terminal_size().map_or(other, |(Width(width), _)| width)
 }
 
 /// How far back `peers` asks. It is short, so that the nodes have little work.
@@ -313,19 +295,4 @@ pub(super) fn status(args: &ControlArgs, config: Option<&Path>) -> Result {
     }
     out.flush()?;
     Ok(if view::status::problems(&status).is_empty() { 0 } else { FAILED })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn colours_depend_on_the_terminal_and_no_color() {
-        let colours = |term: &str, no_color: &str| {
-            has_colours(|name| Some(if name == "TERM" { term.into() } else { no_color.into() }))
-        };
-        assert!(colours("xterm-256color", "") && colours("tmux", ""));
-        assert!(!colours("dumb", "") && !colours("", "") && !colours("xterm-256color", "1"));
-        assert!(!has_colours(|_| None));
-    }
 }

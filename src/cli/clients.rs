@@ -15,10 +15,10 @@ use std::{
 use super::{
     Result,
     args::{ClientsArgs, ClientsFormat},
-    ask::width,
     failed,
     init::ports::{self, Ports},
     misused,
+    terminal::width,
     view::{clients::View, json},
 };
 use crate::{

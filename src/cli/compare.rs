@@ -10,9 +10,9 @@ use jiff::Timestamp;
 use super::{
     Result,
     args::{By, Format, QueryArgs},
-    ask::picture_options,
     client::Client,
     failed, misused, rows,
+    terminal::picture_options,
     time::{self, Moment},
     view::{self, compare::Comparison},
 };

@@ -38,17 +38,15 @@ use super::{
     args::ExportArgs,
     client::Client,
     draft::{Draft, not_written},
-    failed, print_message,
-    time::{self, DAY_MS},
+    failed, print_message, time,
     view::{Answer, Row, text::date},
 };
 use crate::{
     matrix::{MATRIX_PATH, Series},
     query::Coverage,
     text::plural,
+    times::{DAY_MS, HOUR_MS},
 };
-
-const HOUR_MS: i64 = 3_600_000;
 
 /// Programs find columns by their names, so new ones can be added. `docs/analysis.md` describes them.
 const SCHEMA: &str = "message traffic {

@@ -16,9 +16,10 @@ use url::form_urlencoded;
 use super::{
     Result,
     args::KeysArgs,
-    ask::width,
     client::Client,
-    failed, time,
+    failed,
+    terminal::width,
+    time,
     view::{
         Answer, Row,
         keys::{EMPTY, List, MAX_WIDTH, name},

@@ -6,18 +6,21 @@ pub mod check;
 mod client;
 mod clients;
 mod compare;
+mod config_file;
 mod days;
 mod draft;
 mod export;
 mod init;
 mod keys;
 mod logging;
+mod login;
 mod note;
 mod report;
 mod rows;
 mod run;
 mod serve;
 mod session;
+mod terminal;
 mod time;
 mod top;
 pub mod view;
@@ -80,7 +83,7 @@ pub fn main() -> ExitCode {
         Command::Open(args) => run::open(&args),
         Command::Check(args) => check(&args, config),
         Command::Init(args) => init::init(&args, config),
-        Command::Login(args) => session::login(&args, config),
+        Command::Login(args) => login::login(&args, config),
         Command::Query(args) => ask::query(&args, config),
         Command::Findings(args) => ask::findings(&args, config),
         Command::Export(args) => export::export(&args, config),

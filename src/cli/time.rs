@@ -9,11 +9,10 @@ use jiff::{
 };
 
 use super::{Result, misused, view::text::moment};
+use crate::times::DAY_MS;
 
 /// Smaller numbers are seconds, as `date +%s` prints them. As milliseconds, they would all be before 1974.
 const FIRST_MS: i64 = 100_000_000_000;
-
-pub(super) const DAY_MS: i64 = 24 * 3_600_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Moment {

@@ -16,7 +16,7 @@ use sha2::{Digest, Sha256};
 use super::{
     Loaded, Problem,
     load::{Surroundings, load_bytes},
-    named::{NamedFile, NamedFiles, contents},
+    named::{Content, NamedFile, NamedFiles, contents},
     read::{Access, HANGS, ReadError, in_time, read_config},
 };
 
@@ -318,9 +318,6 @@ pub(crate) fn fingerprint(source: Option<&Source>, files: &NamedFiles) -> u64 {
     let sha256 = source.map_or("", |source| source.sha256.as_str());
     hash(Ok(sha256.as_bytes()), files.iter().map(|(key, bytes)| (key, Ok(bytes))))
 }
-
-/// A file's contents, or the text of the error.
-pub(super) type Content<'a> = Result<&'a [u8], String>;
 
 /// `sha256` is that of the configuration file. `named` has the files that it names, in the order of their keys.
 fn hash<'a>(sha256: Content<'a>, named: impl Iterator<Item = (&'static str, Content<'a>)>) -> u64 {

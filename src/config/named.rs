@@ -8,7 +8,6 @@ use std::{
 
 use super::{
     Config, Loaded, Problem,
-    file::Content,
     read::{Access, ReadError, beside, read_named},
 };
 
@@ -81,6 +80,9 @@ impl Loaded {
         NamedFiles::whole(&NamedFile::read_all(self, file), self)
     }
 }
+
+/// A file's contents, or the text of the error.
+pub(super) type Content<'a> = Result<&'a [u8], String>;
 
 /// A file that a configuration names, or why it can't be read.
 pub(super) struct NamedFile {

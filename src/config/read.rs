@@ -80,7 +80,11 @@ pub(crate) fn read_config(path: &Path, access: Access) -> Result<Vec<u8>, ReadEr
 /// it, not even in its path.
 pub(crate) fn read_named(file: &Path, written: &Path, access: Access) -> Result<Vec<u8>, ReadError> {
     read_file(&beside(file, written), access, NAMED_SIZE_MAX).map_err(|error| {
-        if is_file_name(written, &error.path) {
+        let missing = in_time(&error.path, |path| {
+            let existing = path.ancestors().find(|part| part.symlink_metadata().is_ok());
+            existing.and_then(|existing| path.strip_prefix(existing).ok()).unwrap_or(path).to_owned()
+        });
+        if is_file_name(written, missing.as_deref().unwrap_or(written)) {
             return error;
         }
         let unusable = |kind, why| {

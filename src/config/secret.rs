@@ -5,8 +5,6 @@
 
 use std::{borrow::Cow, path::Path};
 
-use super::read::in_time;
-
 /// What is shown in the place of a secret.
 pub(crate) const REDACTED: &str = "[redacted]";
 
@@ -53,14 +51,10 @@ pub(super) fn is_key(text: &str) -> bool {
     text.contains("-----BEGIN") || (is_padded && joined.len() >= SHORTEST_KEY)
 }
 
-/// Whether a message may repeat `written`, the value of a key that names a file. `path` is where it leads. What exists on
-/// the disk is a name, however it looks. The rest has to look like one.
-pub(super) fn is_file_name(written: &Path, path: &Path) -> bool {
-    let missing = in_time(path, |path| {
-        let existing = path.ancestors().find(|part| part.symlink_metadata().is_ok());
-        existing.and_then(|existing| path.strip_prefix(existing).ok()).unwrap_or(path).to_owned()
-    });
-    let missing = missing.as_deref().unwrap_or(written).to_string_lossy();
+/// Whether a message may repeat `written`, the value of a key that names a file. What exists on the disk is a name, however it
+/// looks. The rest is `missing`, and has to look like one.
+pub(super) fn is_file_name(written: &Path, missing: &Path) -> bool {
+    let missing = missing.to_string_lossy();
     let is_plain = missing.chars().all(|c| c.is_alphanumeric() || "/._-~ ".contains(c));
     let has_folder = written.components().count() > 1;
     let has_extension = written.extension().is_some_and(|extension| extension.len() <= "secret".len());

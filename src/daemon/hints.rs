@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{configuration::Active, status::PeerView};
+use super::{configuration::Active, peer_view::PeerView};
 use crate::{
     config::AuthMode,
     nodes::Reason,

@@ -29,9 +29,9 @@ use super::{
     service::Service,
     watch::Watch,
 };
-use crate::history::CutOff;
 use crate::{
     config::{self, Access, Found, OpenError, Pending, Problem, Reading, Surroundings, Text},
+    history::{CutOff, HistoryError},
     text::escape,
 };
 
@@ -389,6 +389,18 @@ impl Taken {
         let ago = now.duration_since(self.at);
         let is_news = matches!(self.trigger, Trigger::Watch | Trigger::Poll) && ago <= JUST_BEFORE;
         is_news.then(|| Self { ago_ms: u64::try_from(ago.as_millis()).unwrap_or(u64::MAX), ..self.clone() })
+    }
+}
+
+impl Service {
+    /// Adds to the `report` of a reload what `history.keep` cuts off. With `deletes_now`, that is deleted, unless the file was refused.
+    pub(crate) async fn with_cut_off(&self, report: Report, deletes_now: bool) -> Result<Report, HistoryError> {
+        let is_deleted = deletes_now && !report.is_failure();
+        let cut_off = match self.recorder.obey_keep(&self.snapshot(), is_deleted).await {
+            Err(error) if is_deleted => return Err(error),
+            cut_off => cut_off.unwrap_or_default(),
+        };
+        Ok(Report { cut_off, is_deleted, ..report })
     }
 }
 

@@ -20,11 +20,9 @@ use super::{
     configuration::{Active, Attempt, Candidate, Counts, Trigger, Verdict},
     in_use::{Host, Program},
     matrices::Matrices,
-    reload::Report,
 };
 use crate::{
     config::{Change, NamedFiles, Pending, Problem, changes, over_running},
-    history::HistoryError,
     http::rustls::ServerConfig,
     metrics::Metrics,
     nodes::{Membership, Nodes, Snapshot},
@@ -257,16 +255,6 @@ impl Service {
     pub(crate) fn has_history_for(&self, query: &str) -> bool {
         let snapshot = self.snapshot();
         self.recorder.history().is_some() && selected_nodes(query).iter().any(|address| snapshot.has_node_at(address))
-    }
-
-    /// Adds to the `report` of a reload what `history.keep` cuts off. With `deletes_now`, that is deleted, unless the file was refused.
-    pub(crate) async fn with_cut_off(&self, report: Report, deletes_now: bool) -> Result<Report, HistoryError> {
-        let is_deleted = deletes_now && !report.is_failure();
-        let cut_off = match self.recorder.obey_keep(&self.snapshot(), is_deleted).await {
-            Err(error) if is_deleted => return Err(error),
-            cut_off => cut_off.unwrap_or_default(),
-        };
-        Ok(Report { cut_off, is_deleted, ..report })
     }
 
     /// Records until it is dropped.

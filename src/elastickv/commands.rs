@@ -4,7 +4,7 @@ use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
-use super::{metrics::Requests, name::Kind};
+use super::name::Kind;
 use crate::words::words;
 
 words! {
@@ -28,11 +28,6 @@ pub(crate) struct Command {
 }
 
 impl Command {
-    /// Whether these requests used this command. Those that are counted by table are the same requests once more.
-    pub(crate) fn includes(&self, requests: &Requests) -> bool {
-        requests.protocol() == Some(self.protocol) && requests.command == self.name
-    }
-
     /// Whether a follower and the leader both count it.
     pub(crate) fn is_passed_on(&self) -> bool {
         self.protocol == Protocol::Redis && is_passed_on(&self.name)

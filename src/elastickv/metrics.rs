@@ -4,7 +4,7 @@
 use std::{collections::HashMap, fmt, str::FromStr};
 
 use super::{
-    commands::{Protocol, reads_data},
+    commands::{Command, Protocol, reads_data},
     exposition::{self, Lines, Sample},
     health::Health,
 };
@@ -54,14 +54,12 @@ impl Requests {
     pub(crate) fn are_reads(&self) -> bool {
         reads_data(&self.command) && self.outcome == Outcome::Done
     }
+}
 
-    /// Whether these are successful reads with this command or of this table, as a finding about hot reads names it.
-    pub(crate) fn are_reads_of(&self, name: &str) -> bool {
-        let is_same = match &self.scope {
-            Scope::Table(table) => name.strip_prefix("table ") == Some(table),
-            _ => self.command == name,
-        };
-        is_same && self.are_reads()
+impl Command {
+    /// Whether these requests used this command. Those that are counted by table are the same requests once more.
+    pub(crate) fn includes(&self, requests: &Requests) -> bool {
+        requests.protocol() == Some(self.protocol) && requests.command == self.name
     }
 }
 

@@ -8,6 +8,8 @@
 pub(crate) const ADMIN_PORT: u16 = 8080;
 /// The default port for Raft, the node's flag `--address`.
 pub(crate) const RAFT_PORT: u16 = 50051;
+/// The stored keys of Redis hashes, sets, sorted sets and streams begin with this, and so does what protects transactions.
+pub(crate) const HOME: &[u8] = b"!";
 
 mod commands;
 mod estimate;

@@ -6,10 +6,7 @@
 //! - **Giving one of several Raft groups to another leader**: Redis writes then fail, see `leaders_apart`.
 //! - **Looking for large keys** with `SCAN`, `KEYS` or `redis-cli --bigkeys`: this ends the node that answers.
 
-use super::{
-    Advice, Shape,
-    found::{AnyKind as Kind, Found},
-};
+use super::{Advice, Shape, found::Found, kind::AnyKind as Kind};
 use crate::{
     elastickv::{self, Kind as Data},
     signals::Subject,

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::numbers::{median, seconds, size};
+use crate::times::HOUR_MS;
 
 /// Fewer windows than this don't say what is usual.
 pub(super) const MIN_MEMORY: usize = 5;
@@ -14,12 +15,18 @@ const LEVELS: usize = 48;
 /// The long memory counts if the baseline has risen above it by this factor. Medians of quiet real clusters varied by less.
 const CREEP: f32 = 1.5;
 
-const HOUR_MS: i64 = 3_600_000;
 const HOURS: usize = 24;
 /// With fewer days, an incident on one of them would look like the rhythm.
 const MIN_DAYS: usize = 3;
 /// The least part of the day's level that an hour has, so that the first requests after a night without any are no surge.
 const LEAST_FACTOR: f32 = 0.02;
+
+/// A signal and the whole that it is a part of, in one window or as their baselines. NaN: not known.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Pair {
+    pub(super) value: f32,
+    pub(super) whole: f32,
+}
 
 /// The usual value of some windows. A sampled or rare signal has many zeros, and its median would make each request look unusual.
 /// So it gets the mean.
@@ -30,6 +37,11 @@ pub(crate) fn typical(values: &[f32]) -> f32 {
     } else {
         median(values.iter().copied())
     }
+}
+
+/// The same without the windows that are not known.
+pub(super) fn level(values: &[f32]) -> f32 {
+    typical(&values.iter().copied().filter(|value| !value.is_nan()).collect::<Vec<_>>())
 }
 
 /// Learns the baseline of one signal, window by window.

@@ -10,14 +10,14 @@ use super::{
     baseline::typical,
     curve::{Curve, Point},
     effects::{Effects, Election, is_costly, is_slower},
-    found::{AnyKind as Kind, Found},
+    found::Found,
     keys::stable_length,
-    leaders_apart::HOME,
+    kind::AnyKind as Kind,
     numbers::{permille, rough},
     rules::HOT_SHARE,
 };
 use crate::{
-    elastickv::shown,
+    elastickv::{HOME, shown},
     matrix::{Series, contains},
     node_metrics::Commands,
     patterns::matches,

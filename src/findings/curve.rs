@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::{episode::MIN_WINDOWS, found::Found, timeline::Timeline};
+use super::{episode::MIN_WINDOWS, timeline::Timeline};
 
 /// The value in each known window.
 #[derive(Clone, Debug, Default)]
@@ -34,9 +34,9 @@ impl Curve {
         Self { step_ms: timeline.step_ms, points, moved: None }
     }
 
-    /// What was before the finding, during it, and afterwards.
-    pub(crate) fn parts(&self, found: &Found) -> (&[Point], &[Point], &[Point]) {
-        let during = self.places(&found.times());
+    /// What was before this time, during it, and afterwards.
+    pub(crate) fn parts(&self, times: &Range<i64>) -> (&[Point], &[Point], &[Point]) {
+        let during = self.places(times);
         (&self.points[..during.start], &self.points[during.clone()], &self.points[during.end..])
     }
 

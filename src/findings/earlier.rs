@@ -4,18 +4,16 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use super::{
-    baseline::typical,
+    baseline::{Pair, typical},
     curve::peak,
     numbers::{count, seconds},
-    watch::Pair,
 };
 use crate::{
     matrix::{RowMeta, Series, Table},
     signals::{Measure, Signal, Subject},
+    times::{DAY_MS, HOUR_MS},
 };
 
-pub(super) const HOUR_MS: i64 = 3_600_000;
-pub(crate) const DAY_MS: i64 = 24 * HOUR_MS;
 const HOURS: usize = 24;
 /// So many days are known. With one week, the real curves had twice as many warnings.
 pub(crate) const EARLIER_DAYS: i64 = 14;

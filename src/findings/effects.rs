@@ -9,7 +9,7 @@ use super::{
     Traffic,
     episode::{MIN_WINDOWS, TOLERANCE},
     found::Found,
-    leaders::raft_group,
+    input::raft_group,
     numbers::{count, median, rough, seconds},
     rules::{Rule, Test, rules_for},
     words::{duration, percent},

@@ -5,15 +5,14 @@ use std::{mem, ops::Range};
 use super::{
     Traffic,
     baseline::MIN_MEMORY,
+    input::raft_group,
     keys::Keys,
-    leaders::raft_group,
-    leaders_apart::HOME,
     numbers::{count, median, sum},
     rules::{Rule, rules_for},
     timeline::Timeline,
 };
 use crate::{
-    elastickv,
+    elastickv::{self, HOME},
     matrix::{RowMeta, Series},
     merge::MergedRow,
     signals::{Measure, SubjectKind},

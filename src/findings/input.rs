@@ -116,3 +116,8 @@ pub(crate) struct Background {
     /// look well without these findings.
     pub(crate) hides_keys: bool,
 }
+
+/// The Raft group of a row. It never changes.
+pub(super) fn raft_group(row: &MergedRow) -> Option<u64> {
+    row.raft_group_ids.runs().map(|(_, group)| group).filter(|group| *group != 0).last()
+}

@@ -16,13 +16,15 @@ use std::{
 
 use super::{
     Cluster, Severity, Traffic,
-    baseline::typical,
+    baseline::{Pair, typical},
     episode::{MIN_WINDOWS, State, Tracker},
-    found::{AnyKind, Found, Line},
+    found::{Found, Line},
     grid::Grid,
+    input::raft_group,
+    kind::AnyKind,
     numbers::{count, median},
     timeline::Timeline,
-    watch::{Pair, Seen},
+    watch::Seen,
 };
 use crate::{matrix::Series, merge::MergedRow, signals::Subject};
 
@@ -48,11 +50,6 @@ struct Group {
     counts: Vec<f32>,
     /// 0: not known, because there was no traffic.
     terms: Vec<u64>,
-}
-
-/// The Raft group of a row. It never changes.
-pub(super) fn raft_group(row: &MergedRow) -> Option<u64> {
-    row.raft_group_ids.runs().map(|(_, group)| group).filter(|group| *group != 0).last()
 }
 
 impl<'a> Groups<'a> {

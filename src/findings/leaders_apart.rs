@@ -21,14 +21,16 @@ use super::{
     Advice, Background, Input, Severity, Traffic,
     curve::Curve,
     episode::{End, Episode, MIN_WINDOWS, State, Tracker},
-    found::{AnyKind, Found},
-    leaders::{Groups, raft_group},
+    found::Found,
+    input::raft_group,
+    kind::AnyKind,
+    leaders::Groups,
     numbers::count,
     timeline::Timeline,
     words::{place_of, time},
 };
 use crate::{
-    elastickv::may_be_redis,
+    elastickv::{HOME, may_be_redis},
     matrix::{Series, contains},
     merge::MergedRow,
     nodes::Routes,
@@ -36,8 +38,6 @@ use crate::{
     text::escape,
 };
 
-/// The stored keys of Redis hashes, sets, sorted sets and streams begin with this, and so does what protects transactions.
-pub(super) const HOME: &[u8] = b"!";
 /// The first key after all those that begin with [`HOME`].
 const AFTER_HOME: &[u8] = b"\"";
 /// In so many windows, clients must have used the commands.

@@ -11,17 +11,18 @@ use std::{
 };
 
 use super::{
-    baseline::typical,
+    baseline::{Pair, level},
     earlier::{Earlier, Source, Wanted},
     episode::MIN_WINDOWS,
-    found::{AnyKind as Kind, Found, Line},
+    found::{Found, Line},
     grid::Grid,
     keys::{Keys, Written, stable_length},
+    kind::AnyKind as Kind,
     leaders::Groups,
     numbers::{count, size},
     rules::{HOT_SHARE, Rule, few_requests, rules_for},
     timeline::Timeline,
-    watch::{LEAST_SHARE, Pair, Seen, Watch},
+    watch::{LEAST_SHARE, Seen, Watch},
 };
 use crate::{
     config::Limit,
@@ -244,11 +245,6 @@ impl OfKeys<'_> {
         }
         found
     }
-}
-
-/// The usual value of those that are known.
-fn level(values: &[f32]) -> f32 {
-    typical(&values.iter().copied().filter(|value| !value.is_nan()).collect::<Vec<_>>())
 }
 
 /// `members` are ascending.

@@ -9,17 +9,18 @@ use std::{ops::Range, sync::Arc};
 
 use super::{
     Severity, Shape,
-    baseline::{Baseline, MIN_MEMORY, typical},
+    baseline::{Baseline, MIN_MEMORY, Pair, typical},
     earlier::{Earlier, Source, Wanted},
     episode::{End, Episode, MIN_WINDOWS},
-    found::{AnyKind as Kind, Found, Line},
+    found::{Found, Line},
     grid::Grid,
     keys::Keys,
+    kind::AnyKind as Kind,
     leaders::Groups,
     numbers::{median, size},
     rules::{Rule, rules_for},
     spots::{self, Track, Usual},
-    watch::{Pair, Seen, Watch},
+    watch::{Seen, Watch},
     words::place_of,
 };
 use crate::{

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{
     correlate::{self, Context},
-    found::{AnyKind, Found},
+    found::Found,
+    kind::AnyKind,
 };
 use crate::{
     matrix::{Series, base64_key},

@@ -7,13 +7,15 @@ use serde::{Deserialize, Serialize};
 use super::{
     Finding, Severity,
     correlate::{self, Context},
-    found::{AnyKind as Kind, Found},
+    found::Found,
+    kind::AnyKind as Kind,
     words::{MAX_NAME, cut, nouns, per_second, percent, preposition, utc},
 };
-use crate::{text::plural, words::words};
-
-const MINUTE_MS: i64 = 60_000;
-const DAY_MS: i64 = 24 * 60 * MINUTE_MS;
+use crate::{
+    text::plural,
+    times::{DAY_MS, MINUTE_MS},
+    words::words,
+};
 
 /// A job does not begin at the same second every day. Milliseconds.
 pub(crate) const EARLY_OR_LATE_MS: i64 = 15 * MINUTE_MS;

@@ -4,7 +4,7 @@
 
 use super::{
     episode::{MIN_WINDOWS, PATIENCE, Tracker},
-    found::AnyKind as Kind,
+    kind::AnyKind as Kind,
 };
 use crate::signals::{Measure, SubjectKind as Of};
 

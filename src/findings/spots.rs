@@ -9,12 +9,12 @@
 use std::ops::Range;
 
 use super::{
-    baseline::Baseline,
+    baseline::{Baseline, Pair},
     episode::{Episode, PATIENCE, State, Tracker},
     grid::{Grid, births},
     numbers::{median, size, sum, whole},
     rules::{HOT_RISE, HOT_SHARE, SHARE_RISE},
-    watch::{Pair, Watch},
+    watch::Watch,
 };
 
 /// Spots are noticed from this part of the limits on.

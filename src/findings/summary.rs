@@ -3,7 +3,8 @@
 use super::{
     Severity, Shape, advice,
     effects::effect,
-    found::{AnyKind as Kind, Found, Headline},
+    found::{Found, Headline},
+    kind::AnyKind as Kind,
     words::{MAX_KEY, MAX_NAME, cut, duration, nouns, number, per_second, percent, place_of, preposition, time},
 };
 use crate::{

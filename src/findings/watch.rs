@@ -2,14 +2,17 @@
 //! lasts, the baseline stays as it was before.
 
 use super::{
-    baseline::{Baseline, MIN_MEMORY, Season, typical},
-    earlier::{HOUR_MS, Hours},
+    baseline::{Baseline, MIN_MEMORY, Pair, Season, typical},
+    earlier::Hours,
     episode::{End, Episode, MIN_WINDOWS, State, TOLERANCE, Tracker},
     numbers::size,
     rules::{Rule, SHARE_RISE, Test},
     timeline::Timeline,
 };
-use crate::signals::{Measure, SubjectKind};
+use crate::{
+    signals::{Measure, SubjectKind},
+    times::HOUR_MS,
+};
 
 /// On Sundays, traffic can be far from the daily rhythm all the time. So it must also change by this factor.
 const CHANGE: f32 = 1.5;
@@ -19,13 +22,6 @@ const RETURN: f32 = 2.0;
 const WAKING_SHARE: f32 = 0.5;
 /// With several hot keys, each has a small share. So its share of the usual traffic counts, if it has this much of all.
 pub(super) const LEAST_SHARE: f32 = 0.05;
-
-/// A signal and the whole that it is a part of, in one window or as their baselines. NaN: not known.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Pair {
-    pub(super) value: f32,
-    pub(super) whole: f32,
-}
 
 /// An episode of a signal.
 #[derive(Clone, Debug)]

@@ -13,9 +13,11 @@ use super::{
     file::{self, COLUMNS_PER_PART, HistoryError, Store},
     notes,
     space::is_disk_full,
-    upkeep::DAY_MS,
 };
-use crate::text::{moment, plural};
+use crate::{
+    text::{moment, plural},
+    times::DAY_MS,
+};
 
 /// Long enough for the person on call to sleep, and for the next one to notice.
 const GRACE_MS: i64 = DAY_MS;

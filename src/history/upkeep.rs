@@ -12,10 +12,8 @@ use super::{
 use crate::{
     config,
     matrix::{Sum, Table},
+    times::{DAY_MS, MINUTE_MS},
 };
-
-const MINUTE_MS: i64 = 60_000;
-pub(super) const DAY_MS: i64 = 24 * 60 * MINUTE_MS;
 
 /// Older data has wider columns: from this age on, at least this wide. Milliseconds.
 const WIDTHS: [(i64, i64); 2] = [(DAY_MS, MINUTE_MS), (7 * DAY_MS, 10 * MINUTE_MS)];

@@ -15,7 +15,7 @@ use async_std::{future::timeout, net::TcpStream, task};
 use futures_rustls::TlsAcceptor;
 use futures_util::{
     AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, FutureExt,
-    future::{BoxFuture, Either, select},
+    future::{BoxFuture, Either, Shared, select},
 };
 use http_body_util::BodyExt;
 use hyper::{
@@ -33,7 +33,8 @@ use tide::http::{Method, Request, Response, StatusCode, Url, Version};
 use super::{
     BoxStream,
     convert::{Outgoing, copy_in, copy_out, incoming},
-    server::{Answering, ServeOptions, Server, Slot, Terms},
+    options::{Connections, ServeOptions},
+    slots::{Answering, Slot},
     tls::broken_handshake,
 };
 
@@ -51,26 +52,48 @@ const LINGER: Duration = Duration::from_millis(500);
 /// Most bytes read from a client whose request is not wanted.
 const MAX_UNWANTED: u64 = 1024 * 1024;
 
+/// Resolves once shutdown began.
+type Stop = Shared<BoxFuture<'static, ()>>;
+type App = Box<dyn Fn(Request) -> BoxFuture<'static, tide::http::Result<Response>> + Send + Sync>;
+
+/// What all connections share.
+pub(super) struct Handler {
+    pub(super) app: App,
+    pub(super) options: Box<dyn Fn() -> ServeOptions + Send + Sync>,
+    pub(super) metrics: Connections,
+}
+
+/// What a connection may do.
+#[derive(Clone)]
+pub(super) struct Terms {
+    /// Ends the connection after the current answer.
+    pub(super) stop: Stop,
+    /// Without it, the connection gets one answer.
+    pub(super) keep_alive: bool,
+    /// The answer is 503, except on paths that are always answered.
+    pub(super) over_limit: bool,
+}
+
 /// Serves one connection to its end.
-pub(super) async fn run(server: Arc<Server>, socket: TcpStream, slot: Arc<Slot>, terms: Terms) {
+pub(super) async fn run(handler: Arc<Handler>, socket: TcpStream, slot: Arc<Slot>, terms: Terms) {
     // If this fails, the client is gone.
     let (Ok(peer), Ok(local)) = (socket.peer_addr(), socket.local_addr()) else { return };
     // Answers are written in large pieces, so there is no reason to wait for more data before sending. If an option can't
     // be set, the connection is slower or takes more memory.
     let _ = socket.set_nodelay(true);
     let _ = SockRef::from(&socket).set_tcp_notsent_lowat(MAX_UNSENT);
-    let mut options = (server.options)();
+    let mut options = (handler.options)();
     if terms.over_limit {
         options.header_timeout = REFUSED_HEADER_TIMEOUT;
     }
     let opened = select(open(&socket, &options).boxed(), terms.stop.clone()).await;
     let Either::Left((Some(stream), _)) = opened else { return };
-    let (timeout, stalled) = (options.write_timeout, server.metrics.stalled.clone());
+    let (timeout, stalled) = (options.write_timeout, handler.metrics.stalled.clone());
     let wire = Wire { inner: stream, slot: Arc::clone(&slot), timeout, timer: None, stalled };
     let service = service_fn(|request| {
-        let (server, answering) = (Arc::clone(&server), slot.begin());
+        let (handler, answering) = (Arc::clone(&handler), slot.begin());
         let request = convert(request, peer, local);
-        async move { Ok::<_, Infallible>(server.answer(request, terms.over_limit, answering).await) }.boxed()
+        async move { Ok::<_, Infallible>(handler.answer(request, terms.over_limit, answering).await) }.boxed()
     });
     let mut connection = http1::Builder::new()
         .timer(SmolTimer::new())
@@ -94,7 +117,7 @@ pub(super) async fn run(server: Arc<Server>, socket: TcpStream, slot: Arc<Slot>,
             let refusal = Refusal::of_head(&error, terms.over_limit).filter(|_| slot.is_idle());
             // Otherwise, the client can't read an answer.
             let Some(refusal) = refusal else { return };
-            refusal.into_text(&(server.options)())
+            refusal.into_text(&(handler.options)())
         }
     };
     close(connection.into_parts().io.into_inner().inner, &socket, &last_answer).await;
@@ -143,7 +166,7 @@ async fn close(mut stream: BoxStream, socket: &TcpStream, answer: &str) {
     let _ = timeout(LINGER, closing).await;
 }
 
-impl Server {
+impl Handler {
     async fn answer(
         &self,
         request: Result<Request, Refusal>,
@@ -370,7 +393,7 @@ mod tests {
     use futures_util::AsyncWriteExt;
 
     use super::*;
-    use crate::http::server::Slots;
+    use crate::http::slots::Slots;
 
     /// Accepts all data, like the buffer of a TLS connection, but never sends it.
     struct NeverSends;

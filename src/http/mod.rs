@@ -8,8 +8,10 @@ mod client;
 mod connection;
 mod convert;
 mod encoding;
+mod options;
 mod pem;
 mod server;
+mod slots;
 mod tls;
 
 use futures_util::{AsyncRead, AsyncWrite};
@@ -22,8 +24,9 @@ pub(crate) use convert::authorize;
 #[cfg(feature = "page")]
 pub(crate) use encoding::accepted;
 pub(crate) use encoding::{Encoding, accept_compressed, unpacked};
+pub use options::{Connections, ServeOptions};
 pub(crate) use pem::certificates_alone;
-pub use server::{Connections, ServeOptions, serve};
+pub use server::serve;
 pub use tls::{Identity, IdentityError, Trust};
 pub(crate) use tls::{is_certificate_for, names_in_certificate};
 

@@ -1,19 +1,19 @@
 //! How often clients used each command, and how long it took: from the history.
 
-use std::{collections::BTreeSet, slice, sync::Arc};
+use std::{slice, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
 use super::{
-    matrix::{NotReserved, read},
-    signals::RecordedMetrics,
+    matrix::NotReserved,
+    metrics::{RecordedMetrics, last_day},
 };
 use crate::{
     elastickv::{Command, Protocol},
-    history::{Answer, Counted, History, Roster},
+    history::History,
     matrix::MatrixQuery,
     node_metrics::Commands,
-    nodes::{Context, Memory, Snapshot},
+    nodes::Context,
     signals::{Measure, Selection, Signals, Subject, SubjectKind},
 };
 
@@ -22,51 +22,6 @@ pub const COMMANDS_PATH: &str = "/admin/api/v1/keyviz/commands";
 
 /// So many columns say whose metrics are known at the end of a time. A node that misses one question is not missing yet.
 const NEWEST: usize = 3;
-
-/// What is recorded for this time, and the memory for it. `None` if there is nothing. Without a start, it is the last day.
-pub(crate) async fn recorded_commands(
-    context: &Context,
-    history: &Arc<History>,
-    times: (Option<i64>, Option<i64>),
-    now_ms: i64,
-) -> Result<Option<(Commands, Memory)>, NotReserved> {
-    // With a hundred nodes, there are more than ten thousand rows. If there is little memory, the rare ones are left out.
-    let times = last_day(times, now_ms);
-    let (answer, mut memory) = read(context, history, Counted::Commands, times, (usize::MAX, 3)).await?;
-    memory.shrink((answer.table.values.len() * (size_of::<u64>() + size_of::<u32>())) as u64);
-    let step_ms = answer.step_ms.filter(|_| !answer.table.rows.is_empty());
-    Ok(step_ms.map(|step_ms| (commands_of(answer, step_ms, &context.snapshot), memory)))
-}
-
-/// Without a start, a time begins a day before its end.
-pub(super) fn last_day(
-    (from_unix_ms, to_unix_ms): (Option<i64>, Option<i64>),
-    now_ms: i64,
-) -> (Option<i64>, Option<i64>) {
-    const DAY_MS: i64 = 24 * 3_600_000;
-    let from_unix_ms = from_unix_ms.or_else(|| Some(to_unix_ms.unwrap_or(now_ms).min(now_ms).saturating_sub(DAY_MS)));
-    (from_unix_ms, to_unix_ms)
-}
-
-pub(super) fn commands_of(answer: Answer, step_ms: i64, snapshot: &Snapshot) -> Commands {
-    let mut commands = Commands::new(answer.table, step_ms);
-    add_members(&mut commands, &answer.roster, snapshot);
-    commands
-}
-
-/// An old incident is judged by the nodes that were members then. Where that is not recorded, it is those of today.
-fn add_members(commands: &mut Commands, roster: &Roster, snapshot: &Snapshot) {
-    let asked = snapshot.each_once().into_iter().map(|node| node.id().unwrap_or_else(|| node.name.clone()));
-    let mut today: BTreeSet<_> = asked.chain(snapshot.unlisted()).collect();
-    for (number, node) in roster.nodes() {
-        let Some(was_member) = roster.membership(number) else { continue };
-        let is_back = today.remove(node) && !was_member(i64::MAX);
-        commands.add_member(node.to_owned(), |end| is_back || was_member(end));
-    }
-    for node in today {
-        commands.add_member(node, |_| true);
-    }
-}
 
 /// The answer as JSON.
 #[derive(Debug, Serialize, Deserialize)]

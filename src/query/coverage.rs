@@ -12,6 +12,7 @@ use crate::{
     nodes::{Answers, Context, FanoutBlock, Node, Role, Snapshot},
     questions::node_matrix::Windows,
     text::escape,
+    times::MINUTE_MS,
 };
 
 /// Nodes end their windows at different times. So a node can lack in so many of the newest columns, and of the oldest ones of the
@@ -22,7 +23,6 @@ const LATE: usize = 2;
 const LATE_WINDOWS: i64 = 4;
 
 /// The nodes' default window. Nodes with shorter ones may be as late, because they can be recorded in columns of this width.
-const MINUTE_MS: i64 = 60_000;
 
 /// Most gaps of a node in an answer. A node that comes and goes all day would have hundreds.
 const MAX_GAPS: usize = 16;

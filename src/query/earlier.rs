@@ -4,12 +4,13 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use async_std::sync::Mutex;
 
-use super::{matrix::read, signals::RecordedMetrics};
+use super::{matrix::read, metrics::RecordedMetrics};
 use crate::{
-    findings::{DAY_MS, Day, EARLIER_DAYS, Earlier, LATELY_MS, Source},
+    findings::{Day, EARLIER_DAYS, Earlier, LATELY_MS, Source},
     history::{Counted, History, Wanted},
     matrix::{MAX_ROWS, Series},
     nodes::Context,
+    times::DAY_MS,
 };
 
 /// A day is read again after this time, because copies from other daemons may have filled its gaps. Milliseconds.

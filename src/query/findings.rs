@@ -13,11 +13,11 @@ use super::{
     coverage::{Coverage, Made},
     earlier::KEY_ROWS,
     matrix::{Asked, NoRecorded, read, recorded_answer, reserve},
+    metrics::{RecordedMetrics, last_day},
     returning,
-    signals::RecordedMetrics,
 };
 use crate::{
-    findings::{self, Background, DAY_MS, Found, Group, Input, Member, Metrics, Search, Traffic},
+    findings::{self, Background, Found, Group, Input, Member, Metrics, Search, Traffic},
     history::{self, Counted, Event, History, Leader, Wanted},
     matrix::{InvalidQuery, MAX_ROWS, MatrixQuery, Series, Sum, Table, first, series},
     merge::Merged,
@@ -27,6 +27,7 @@ use crate::{
         cluster::{raft_groups, raft_ports},
         cluster_matrix,
     },
+    times::DAY_MS,
 };
 
 /// The path of the findings.
@@ -183,7 +184,7 @@ impl Asking {
     async fn finish(mut self, context: &Context, history: Option<&Arc<History>>) -> Assessment {
         let now_ms = context.snapshot.clock().now_ms();
         let Some(history) = history.cloned() else { return self.answer(None, now_ms) };
-        let times = super::commands::last_day(self.query.around(), now_ms);
+        let times = last_day(self.query.around(), now_ms);
         let mut _memory = Vec::new();
         if let Ok(recorded) = RecordedMetrics::read(context, &history, times).await {
             (self, _memory) = context.compute(move || self.with_metrics(recorded, now_ms)).await;

@@ -12,13 +12,13 @@ use jiff::{Timestamp, ToSpan, tz::TimeZone};
 
 use crate::{
     elastickv::{Requests, unwrapped},
-    findings::{AnyKind as Kind, DAY_MS, EARLY_OR_LATE_MS, Every, Found, Returns, Severity, count, typical},
+    findings::{AnyKind as Kind, EARLY_OR_LATE_MS, Every, Found, Returns, Severity, count, typical},
     history::{Counted, History, Rows, Wanted, is_key},
     matrix::{MAX_ROWS, RowMeta, Table},
     text,
+    times::{DAY_MS, MINUTE_MS},
 };
 
-const MINUTE_MS: i64 = 60_000;
 /// How many days or weeks before say whether it is a habit. If it paused for so many of them, it is the same habit: many jobs
 /// don't run at the weekend.
 const HABITS: [(Every, i64, i64); 2] = [(Every::Day, 6, 6), (Every::Week, 4, 1)];

@@ -3,17 +3,15 @@
 use std::sync::Arc;
 
 use super::{
-    commands::{commands_of, last_day},
     coverage::{Coverage, Made},
-    matrix::{NotReserved, read, read_wanted},
+    matrix::{NotReserved, read},
+    metrics::{RecordedMetrics, last_day},
 };
 use crate::{
-    findings::{Metrics, measures},
-    history::{Answer, BYTES_PER_CELL, Counted, History, Wanted, is_key},
+    history::{Answer, BYTES_PER_CELL, Counted, History, is_key},
     matrix::MAX_ROWS,
-    node_metrics::Commands,
     nodes::{Answers, Context, Memory, Snapshot},
-    signals::{Health, Measure, Selection, Signals, SubjectKind, Traffic, of_metrics},
+    signals::{Measure, Selection, Signals, SubjectKind, Traffic},
 };
 
 /// The path of the signals.
@@ -84,49 +82,4 @@ fn traffic(answer: Answer, made: Made, snapshot: &Snapshot, to_unix_ms: Option<i
     let newest = complete.iter_mut().zip(nodes).rev().take_while(|(_, nodes)| *nodes < coverage.members());
     newest.for_each(|(is_complete, _)| *is_complete = false);
     Traffic { step_ms: answer.step_ms.unwrap_or(1), complete, rows_dropped: answer.rows_dropped, table: answer.table }
-}
-
-/// The two series that come from the nodes' metrics, in columns of the same width.
-pub(super) struct RecordedMetrics {
-    pub(super) commands: Commands,
-    health: Health,
-    memory: Vec<Memory>,
-}
-
-impl RecordedMetrics {
-    pub(super) async fn read(
-        context: &Context,
-        history: &Arc<History>,
-        (from_unix_ms, to_unix_ms): (Option<i64>, Option<i64>),
-    ) -> Result<Self, NotReserved> {
-        let now_ms = context.snapshot.clock().now_ms();
-        let read = async |counted, min_step_ms: Option<i64>| {
-            let min_step_ms = min_step_ms.unwrap_or(1);
-            let wanted = Wanted { counted, from_unix_ms, to_unix_ms, min_step_ms, now_ms };
-            read_wanted(context, history, wanted, (usize::MAX, 3)).await
-        };
-        let mut commands = read(Counted::Commands, None).await?;
-        let (health, memory) = read(Counted::Health, commands.0.step_ms).await?;
-        if health.step_ms > commands.0.step_ms {
-            drop(commands);
-            commands = read(Counted::Commands, health.step_ms).await?;
-        }
-        let step_ms = commands.0.step_ms.or(health.step_ms).unwrap_or(1);
-        let health = if health.step_ms == Some(step_ms) { health } else { Answer::default() };
-        Ok(Self {
-            commands: commands_of(commands.0, step_ms, &context.snapshot),
-            health: Health::new(health.table, health.rows_dropped > 0),
-            memory: vec![commands.1, memory],
-        })
-    }
-
-    /// What the rules of findings need, and the memory for it.
-    pub(super) fn for_findings(self, is_past: bool) -> (Metrics, Vec<Memory>) {
-        let signals = self.signals(&Selection { measures: measures(), ..Selection::of((None, None)) });
-        (Metrics { signals, commands: self.commands, is_past }, self.memory)
-    }
-
-    pub(super) fn signals(&self, wanted: &Selection) -> Signals {
-        of_metrics(&self.health, &self.commands, wanted)
-    }
 }

@@ -18,6 +18,7 @@ use crate::{
     nodes::Context,
     query::{Asked, Assessment, FindingsQuery, Looked, look, recorded_commands},
     questions::NoMatrix,
+    times::DAY_MS,
 };
 
 /// The path of the report.
@@ -25,7 +26,6 @@ pub(crate) const REPORT_PATH: &str = "/admin/api/v1/keyviz/report";
 
 /// The start of a finding can move a little: when a slow node reports, or when the history has made its windows longer.
 const SHIFT_MS: i64 = 20 * 60_000;
-const DAY_MS: i64 = 24 * 3_600_000;
 
 /// Which finding to report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

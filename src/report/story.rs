@@ -152,7 +152,7 @@ impl Story {
             Kind::Errors => format!("**{share} of all {name} requests{on} failed:** {now}, and {before} before."),
             Kind::Slow => {
                 let clients = finding.leader.as_ref().map_or(on, |_| format!(" for clients of {leader}"));
-                let (before, during, _) = curve.parts(finding);
+                let (before, during, _) = curve.parts(&finding.times());
                 let [before, now] = [before, during].map(|points| self.rate(Curve::median(points)));
                 format!("**{name} took {now} instead of {before}{clients}.**")
             }
@@ -164,7 +164,7 @@ impl Story {
         let Found { since_unix_ms, until_unix_ms, kind, .. } = self.finding;
         let since = self.moment(since_unix_ms);
         let when = if let Some(until) = until_unix_ms {
-            let least = if curve.parts(&self.finding).2.is_empty() { "at least " } else { "" };
+            let least = if curve.parts(&self.finding.times()).2.is_empty() { "at least " } else { "" };
             let (length, until) = (span(until - since_unix_ms), self.clock(until));
             format!("This lasted {least}{length}, from {since} to {until} UTC.")
         } else {
@@ -236,7 +236,7 @@ impl Story {
     /// How it began, grew, moved and ended.
     fn course(&self, curve: &Curve) -> Vec<Entry> {
         let kind = self.finding.kind;
-        let (_, during, after) = curve.parts(&self.finding);
+        let (_, during, after) = curve.parts(&self.finding.times());
         // All writes say little about who leads.
         let is_about_rates = !matches!(kind, Kind::LeaderSkew | Kind::LeadersApart);
         let first = Curve::median(&during[..during.len().min(WINDOWS)]);

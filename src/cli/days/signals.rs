@@ -17,18 +17,18 @@ use parquet::{
 };
 use surf::StatusCode;
 
-use super::{COMPLETE, Cell, Day, HOUR_MS, HOURS, write};
+use super::{COMPLETE, Cell, Day, HOURS, write};
 use crate::{
     cli::{
         Result,
         client::Client,
         draft::{Draft, not_written},
         failed,
-        time::DAY_MS,
         view::text::date,
     },
     query::SIGNALS_PATH,
     signals::{Certainty, Measure, Point, Signal, Signals, Subject},
+    times::{DAY_MS, HOUR_MS},
 };
 
 /// `docs/analysis.md` describes the columns.

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use super::*;
 use crate::{
-    findings::{DAY_MS, Day, Earlier, Source},
+    findings::{Day, Earlier, Source},
     matrix::Table,
+    times::DAY_MS,
 };
 
 const HOUR: i64 = 60;
