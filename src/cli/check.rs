@@ -98,6 +98,7 @@ fn losses(loaded: &Loaded, path: &Path) -> Vec<Problem> {
 fn describe(loaded: &Loaded, path: &str, print: bool) -> String {
     let config = &loaded.config;
     let peers = match config.fanout.peers.len() {
+        0 if !config.membership.raft.is_empty() => "the members that Raft names".to_owned(),
         1 => "1 peer".to_owned(),
         count => format!("{count} peers"),
     };

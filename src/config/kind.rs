@@ -235,11 +235,11 @@ pub(super) const LIMITS: Kind<Vec<super::Limit>> = Kind {
 };
 
 fn parse_limit(text: &str) -> Result<super::Limit, String> {
-    let rate = |rate: &str| rate.trim_end_matches("/s").parse().ok().filter(|rate| *rate > 0);
+    let rate = |rate: &str| rate.trim().trim_end_matches("/s").parse().ok().filter(|rate| *rate > 0);
     match text.rsplit_once('=').and_then(|(pattern, text)| Some((pattern, rate(text)?))) {
-        Some((pattern, rate)) => Ok(super::Limit { pattern: parse_pattern(pattern)?, rate }),
+        Some((pattern, rate)) => Ok(super::Limit { pattern: parse_pattern(pattern.trim_end())?, rate }),
         None => Err(format!(
-            "{} must end with `=` and whole requests per second, at least 1, as in \"job:*=500\"",
+            "{} must end with `=` and whole requests per second, at least 1 and without a comma, as in \"job:*=500\"",
             quote(text)
         )),
     }
@@ -296,8 +296,11 @@ fn list<T>(
 /// Whether people wrote the whole list into this string, as other programs take it.
 fn has_several(text: &str) -> bool {
     let mut parts = text.split(|c: char| ",;".contains(c) || c.is_whitespace()).filter(|part| !part.is_empty());
-    // `n1 :8080` is one address with a space too many.
-    parts.next().is_some() && parts.next().is_some_and(|second| !second.starts_with(':'))
+    // `n1 :8080` is one address with a space too many, and `job:* = 500` and `job:*=1,000` are one limit each.
+    let is_rest = |first: &str, second: &str| {
+        second.starts_with([':', '=']) || first.contains('=') && second.trim_end_matches("/s").parse::<u64>().is_ok()
+    };
+    parts.next().zip(parts.next()).is_some_and(|(first, second)| !is_rest(first, second))
 }
 
 pub(super) const LISTEN: Kind<SocketAddr> = Kind::text("an address", parse_listen, |address| json!(address));

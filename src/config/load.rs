@@ -18,6 +18,7 @@ use super::{
     Additions, Adjusted, Config, KEYS, Key, Problem,
     keys::tables,
     kind::{ValueError, describe, parse_filter},
+    patterns,
     problem::{Lines, Place, most_similar, printable},
     rules,
     secret::is_key,
@@ -121,6 +122,7 @@ fn load_in(text: &str, surroundings: &Surroundings) -> Result<Loaded, Vec<Proble
         problems.sort_by_key(|problem| (problem.line, problem.column));
         return Err(problems);
     }
+    loaded.warnings.extend(patterns::doubts(&loaded));
     loaded.warnings.sort_by_key(|warning| warning.line);
     let origin = |key| loaded.places.get(key).map_or(Origin::Default, |place| Origin::File(place.line));
     loaded.origins = KEYS.iter().map(|key| (key.name, origin(key.name))).collect();

@@ -17,6 +17,7 @@ mod keys;
 mod kind;
 mod load;
 mod named;
+mod patterns;
 mod problem;
 mod read;
 mod rules;

@@ -30,8 +30,8 @@ pub(crate) use health::{Counter, Groups, Health, RaftGroup};
 pub(crate) use load::Load;
 pub(crate) use metrics::{Metrics, MetricsReader, Outcome, REDIS_DURATIONS, RaftPort, Requests, Scope};
 pub(crate) use name::{
-    EMPTY, Kind, PATTERN_ROW, Place, RAW_KEYS, REDIS, REST_ROW, container, group_name, group_pattern, is_group,
-    may_be_redis, name, parse_group, parse_name, pattern_name, protocol, range_name, shown, unwrapped,
+    EMPTY, Kind, PATTERN_ROW, Place, RAW_KEYS, REDIS, REST_ROW, SCHEMES, container, group_name, group_pattern,
+    is_group, may_be_redis, name, parse_group, parse_name, pattern_name, protocol, range_name, shown, unwrapped,
 };
 pub(crate) use stored::decode;
 pub(crate) use totals::Totals;

@@ -170,7 +170,7 @@ fn hexadecimal(key: &str) -> Option<Vec<u8>> {
 }
 
 /// The keys of other protocols than Redis begin with these.
-const SCHEMES: [&str; 3] = ["dynamodb://", "s3://", "sqs://"];
+pub(crate) const SCHEMES: [&str; 3] = ["dynamodb://", "s3://", "sqs://"];
 
 /// Whether keys that begin with `prefix` have something in common. `s` can be the begin of Redis keys, objects and queues.
 pub(crate) fn is_group(prefix: &[u8]) -> bool {

@@ -1,0 +1,76 @@
+//! Key patterns that most likely don't do what their author wants. They are only warnings, because a key can be any text.
+
+use super::{Loaded, Problem, problem::quote};
+use crate::elastickv::SCHEMES;
+
+pub(super) fn doubts(loaded: &Loaded) -> Vec<Problem> {
+    let additions = &loaded.additions;
+    let limited: Vec<_> = additions.limits.iter().map(|limit| limit.pattern.clone()).collect();
+    let mut all = Vec::new();
+    for (key, patterns) in [
+        ("history.patterns", &additions.patterns),
+        ("findings.ignore", &additions.ignored),
+        ("findings.limits", &limited),
+    ] {
+        for (nth, pattern) in patterns.iter().enumerate() {
+            let doubt = match meant_scheme(pattern) {
+                Some(scheme) => format!("is taken for Redis keys; write {scheme} at its start"),
+                None if key != "findings.limits" && has_limit(pattern) => {
+                    "looks like a limit, but is taken for a pattern; limits belong in findings.limits".to_owned()
+                }
+                None if key == "findings.limits" && patterns[..nth].contains(pattern) => {
+                    "has two limits, and the lower one counts; remove one".to_owned()
+                }
+                None => continue,
+            };
+            all.push(loaded.problem(key, format!("{} {doubt}", quote(pattern))));
+        }
+    }
+    all
+}
+
+/// The scheme of tables, buckets or queues, if the pattern has it with a typing error.
+fn meant_scheme(pattern: &str) -> Option<&'static str> {
+    let written = pattern.split_once(":/")?.0.to_ascii_lowercase();
+    let is_similar = |scheme: &&str| {
+        let name = scheme.trim_end_matches("://");
+        name == written
+            || written.len() > 3 && (name.starts_with(&written) || strsim::damerau_levenshtein(name, &written) <= 2)
+    };
+    SCHEMES.into_iter().find(is_similar).filter(|scheme| !pattern.starts_with(scheme))
+}
+
+fn has_limit(pattern: &str) -> bool {
+    pattern.rsplit_once('=').is_some_and(|(_, rate)| rate.trim().trim_end_matches("/s").parse::<u64>().is_ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::config::load;
+
+    /// All that is said about this line: errors, or else warnings.
+    fn said(line: &str) -> String {
+        let problems = load(&format!("fanout.peers = ['a:1']\n{line}"), None)
+            .map_or_else(|errors| errors, |loaded| loaded.warnings);
+        problems.iter().map(|problem| problem.in_file("f")).collect()
+    }
+
+    #[test]
+    fn a_pattern_that_can_hardly_be_meant_is_pointed_out() {
+        for (line, hint) in [
+            ("findings.ignore = ['job:*=500']", "belong in findings.limits"),
+            ("findings.limits = ['job:*=500', 'job:*=50']", "has two limits"),
+            ("findings.ignore = ['dynamo://events/*']", "write dynamodb://"),
+            ("findings.limits = ['S3://media/*=5']", "write s3://"),
+            ("history.patterns = ['sqs:/mail']", "write sqs://"),
+            ("findings.limits = ['job:*']", "must end with `=`"),
+            ("findings.limits = ['job:*=0']", "at least 1"),
+            ("findings.limits = ['job:*=1,000']", "without a comma"),
+            ("findings.limits = ['*=5']", "has no fixed text"),
+        ] {
+            assert!(said(line).starts_with("f:2:") && said(line).contains(hint), "{line}: {}", said(line));
+        }
+        assert_eq!(said("findings.ignore = ['https://a/*', 'dynamodb://events/*', 'page:*?id=*']"), "");
+        assert_eq!(said("findings.limits = ['job:* = 500/s', 'page?id=1=5']"), "");
+    }
+}
