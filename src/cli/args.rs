@@ -1,16 +1,22 @@
 //! All commands and options. Their doc comments are also the text of `--help`.
 #![expect(clippy::doc_markdown, reason = "backticks would be visible in the terminal")]
 
-use std::{net::SocketAddr, path::PathBuf, time::Duration};
+use std::{net::SocketAddr, path::PathBuf, sync::LazyLock, time::Duration};
 
 use clap::{ArgGroup, Args, Parser, Subcommand, ValueEnum, ValueHint, builder::RangedU64ValueParser};
 
 use super::time::Moment;
 use crate::{clients::Sort, matrix::Series};
 
+/// Packaging passes the commit. Other builds have none, so that a commit does not make cargo compile everything again.
+static VERSION: LazyLock<String> = LazyLock::new(|| {
+    let commit = option_env!("KEYVIZ_FANOUT_COMMIT").filter(|commit| !commit.is_empty());
+    env!("CARGO_PKG_VERSION").to_owned() + &commit.map_or_else(String::new, |commit| format!(" ({commit})"))
+});
+
 /// Cluster-wide key visualizer for elastickv: asks all nodes, merges their answers, and says which nodes are missing.
 #[derive(Debug, Parser)]
-#[command(name = "keyviz-fanout", version, max_term_width = 100, after_help = EXIT_CODES)]
+#[command(name = "keyviz-fanout", version = VERSION.as_str(), max_term_width = 100, after_help = EXIT_CODES)]
 pub(super) struct Cli {
     /// The default is `run`.
     #[command(subcommand)]
@@ -213,7 +219,8 @@ pub(super) struct KeysArgs {
     /// findings name it. For a key, the hottest row that it is in
     #[arg(value_name = "ROW_OR_KEY")]
     pub(super) row_or_key: String,
-    /// Start: 15m (ago), 15:02 or "2026-11-23 03:00" (UTC), or a Unix time; needs a history [default: the newest window]
+    /// Start: 15m (ago), 15:02 or "2026-11-23 03:00" (UTC), or a Unix time; needs a history [default: the newest window, or the
+    /// last hour if the key is not in it]
     #[arg(long, value_name = "TIME")]
     pub(super) from: Option<Moment>,
     /// End, in the same form as --from [default: now]
