@@ -65,7 +65,7 @@ pub(super) fn keys(args: &KeysArgs, config: Option<&Path>) -> Result {
         for lists in iter::once(&lists).chain(hour) {
             let search = |wanted: &Wanted| wanted.hottest(lists.of_rows(&wanted.rows(&rows)).ok()?);
             if let Some((list, name, requests)) = all.iter().find_map(search) {
-                return show_found(list, &name, requests, &rows);
+                return show_found(list, &name, requests, &rows, all.iter().any(|wanted| wanted.pattern.is_some()));
             }
         }
     }
@@ -86,13 +86,15 @@ pub(super) fn keys(args: &KeysArgs, config: Option<&Path>) -> Result {
     show(list, has_keys.then_some(&headline))
 }
 
-fn show_found(list: List, name: &str, requests: u64, rows: &[Row]) -> Result {
+fn show_found(list: List, name: &str, requests: u64, rows: &[Row], is_pattern: bool) -> Result {
     let count = match list.ms {
         Some(_) => format!("{} {}/s", rate(requests, list.ms), list.unit()),
         None => format!("{} {} in {}", rate(requests, None), list.unit(), list.times),
     };
     let (share, counted, place) = (list.share(requests), list.counted(), place(&list, rows));
-    show(list, Some(&format!("{name}: {count}, {share} of the {counted} in {place}")))
+    let more =
+        if is_pattern { ". Only its hottest keys count here; `keyviz-fanout query --by pattern` has all." } else { "" };
+    show(list, Some(&format!("{name}: {count}, {share} of the {counted} in {place}{more}")))
 }
 
 fn show(mut list: List, headline: Option<&str>) -> Result {

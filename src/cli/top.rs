@@ -91,14 +91,17 @@ pub(super) fn top(args: &TopArgs, config: Option<&Path>) -> Result {
             let _ = ask.send(wanted);
             (asked_at, is_waiting) = (Instant::now(), true);
         }
-        for answer in answers.try_iter() {
+        let old = |why: &str| {
+            Some(format!("OLD NUMBERS, from {}: {why}", look.findings.generated_at.strftime("%H:%M:%S UTC")))
+        };
+        if is_waiting && asked_at.elapsed() >= PERIOD && problem.is_none() {
+            problem = old("the daemon takes long to answer");
+        }
+        if let Some(answer) = answers.try_iter().last() {
             is_waiting = false;
             match answer {
                 Ok(new) => (shown, problem) = (new, None),
-                Err(CommandError { message, .. }) => {
-                    let at = shown.0.findings.generated_at.strftime("%H:%M:%S UTC");
-                    problem = Some(format!("OLD NUMBERS, from {at}: {message}"));
-                }
+                Err(CommandError { message, .. }) => problem = old(&message),
             }
         }
     }
