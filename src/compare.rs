@@ -78,7 +78,8 @@ impl ComparisonQuery {
     /// What to read: now, and before.
     fn wanted(&self, counted: Counted, now_ms: i64) -> [Wanted; 2] {
         let to = self.matrix.to_unix_ms.unwrap_or(now_ms.saturating_add(LATEST_MS));
-        let from = self.matrix.from_unix_ms.unwrap_or(to.saturating_sub(self.shift_ms.min(DAY_MS)));
+        let end = self.matrix.to_unix_ms.unwrap_or(now_ms);
+        let from = self.matrix.from_unix_ms.unwrap_or(end.saturating_sub(self.shift_ms.min(DAY_MS)));
         [0, self.shift_ms].map(|shift_ms| Wanted {
             from_unix_ms: Some(from.saturating_sub(shift_ms)),
             to_unix_ms: Some(to.saturating_sub(shift_ms)),
