@@ -81,6 +81,18 @@ pub(crate) fn moment(unix_ms: i64) -> String {
     Timestamp::from_millisecond(unix_ms).unwrap_or_default().strftime("%Y-%m-%d %H:%M UTC").to_string()
 }
 
+/// `text` in quotes for a shell. Backslashes stand outside of them, because fish reads them inside, too.
+pub(crate) fn quoted(text: &str) -> String {
+    let parts = text.chars().map(|sign| if "\\'".contains(sign) { format!("'\\{sign}'") } else { sign.to_string() });
+    format!("'{}'", parts.collect::<String>())
+}
+
+/// The same, unless it needs no quotes.
+pub(crate) fn shell_word(text: &str) -> String {
+    let is_plain = |sign: char| sign.is_ascii_alphanumeric() || ":_-./#".contains(sign);
+    if text.starts_with(char::is_alphanumeric) && text.chars().all(is_plain) { text.to_owned() } else { quoted(text) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -103,5 +115,15 @@ mod tests {
         let shown = "é鍵 \\u{1b}[31m\\r\\n\\u{85}\\u{202e}\\u{2066}\\u{200b}\\u{ad}\\u{feff}\\u{e0041}\\";
         assert_eq!(escape(text), shown);
         assert!(matches!(escape("é鍵 e\u{301}\\"), Cow::Borrowed(_)));
+    }
+
+    #[test]
+    fn a_shell_reads_a_quoted_key_as_one_word() {
+        for key in ["route:1#2", "a b", r"\'; echo x #", "$(x) `y` *", "~", ""] {
+            let said =
+                std::process::Command::new("sh").arg("-c").arg(format!("printf '<%s>' {}", shell_word(key))).output();
+            assert_eq!(String::from_utf8(said.unwrap().stdout).unwrap(), format!("<{key}>"));
+        }
+        assert_eq!(quoted(r"\'"), r"''\\''\'''");
     }
 }

@@ -25,7 +25,7 @@ use crate::{
     query::FINDINGS_PATH,
     report::REPORT_PATH,
     session::Role,
-    text::escape,
+    text::{escape, shell_word},
 };
 
 /// Old columns are so wide, milliseconds. So the one with a time can end that much later.
@@ -84,7 +84,7 @@ fn choose(args: &ReportArgs, client: &Client) -> Result<String> {
             "  {}  {}\n    keyviz-fanout report {}",
             moment(finding.since_unix_ms),
             escape(&brief(finding)),
-            finding.id()
+            shell_word(&answer.link(finding))
         )
     };
     let others: Vec<_> = all
@@ -98,7 +98,7 @@ fn choose(args: &ReportArgs, client: &Client) -> Result<String> {
         Some(newest) => {
             let message = format!("this is about {}. Others:\n{others}", escape(&brief(newest)));
             print_message(Level::Info, if others.is_empty() { "" } else { &message });
-            Ok(newest.id())
+            Ok(answer.link(newest))
         }
         None if !others.is_empty() => Err(failed(format!("there was no warning. These can be reported:\n{others}"))),
         None => {

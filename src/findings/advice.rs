@@ -10,7 +10,7 @@ use super::{Advice, Shape, found::Found, kind::AnyKind as Kind};
 use crate::{
     elastickv::{self, Kind as Data},
     signals::Subject,
-    text::escape,
+    text::{escape, quoted},
 };
 
 /// What to do first, and the rest. `NODE` and `LEADER` stand for their names.
@@ -231,7 +231,7 @@ fn find_client(found: &Found) -> Advice {
     };
     let argument = wanted.map(|text| {
         let end_of_options = if text.starts_with('-') { "-- " } else { "" };
-        format!(" {end_of_options}'{}'", escape(&text).replace('\'', r"'\''"))
+        format!(" {end_of_options}{}", quoted(&escape(&text)))
     });
     let node = found.leader.as_ref().map_or_else(|| "the leader".into(), |leader| escape(leader));
     let text =

@@ -53,7 +53,7 @@ pub(super) fn reduce(all: &mut Vec<Found>, context: Context<'_>) {
     all.retain(|found| !context.contradicts(found));
     retain(all, |nth, all| !has_better_name(&all[nth], all));
     // Of two equal ones, the first stays.
-    all.sort_by_cached_key(|found| (found.kind, found.evidence.repeated.is_some(), Reverse(weight(found))));
+    all.sort_by_cached_key(|found| (found.kind, found.repeated().is_some(), Reverse(weight(found))));
     // What may be no warning in the end must not stand for something else.
     let stands_for = |first: &Found, other: &Found| {
         let may_go = first.evidence.is_done_before || context.ignores(first);
@@ -177,18 +177,29 @@ fn excess(found: &Found, times: &Range<i64>) -> f64 {
     found.evidence.curve.between(times).iter().map(|point| point.affected - found.evidence.baseline).sum()
 }
 
+/// Which part of that a finding has within a pattern. The requests of scripts can't be divided among their keys,
+/// so what nodes have to do counts where both know it.
+fn part_of_excess(narrow: &Found, wide: &Found, times: &Range<i64>) -> f64 {
+    let Some((own, all)) = narrow.evidence.work.zip(wide.evidence.work) else {
+        return excess(narrow, times) / excess(wide, times).max(f64::MIN_POSITIVE);
+    };
+    (own.rate - own.baseline) / (all.rate - all.baseline).max(f64::MIN_POSITIVE)
+}
+
 /// Whether a few keys or a narrower pattern have most of what is unusual in a pattern.
 fn has_better_name(wide: &Found, all: &[Found]) -> bool {
     let times = wide.times();
     let narrow = || all.iter().filter(|narrow| is_within(narrow, wide) && covers(narrow, wide));
-    let mut keys: Vec<_> =
-        narrow().filter(|it| it.kind == Kind::HotKey).map(|key| (text_of(key), excess(key, &times))).collect();
+    let mut keys: Vec<_> = narrow()
+        .filter(|it| it.kind == Kind::HotKey)
+        .map(|key| (text_of(key), part_of_excess(key, wide, &times)))
+        .collect();
     keys.sort_by(|a, b| b.1.total_cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
     keys.dedup_by(|a, b| a.0 == b.0);
-    let is_most = |narrow: &Found| narrow.kind != Kind::HotKey && excess(narrow, &times) >= MOST * excess(wide, &times);
+    let is_most = |narrow: &Found| narrow.kind != Kind::HotKey && part_of_excess(narrow, wide, &times) >= MOST;
     // Of many hot keys, only one that has half by itself is the better name.
     keys.truncate(if keys.len() > FEW_KEYS { 1 } else { FEW_KEYS });
-    !keys.is_empty() && 2.0 * keys.iter().map(|key| key.1).sum::<f64>() >= excess(wide, &times)
+    !keys.is_empty() && 2.0 * keys.iter().map(|key| key.1).sum::<f64>() >= 1.0
         || wide.kind != Kind::Moving && narrow().any(is_most)
 }
 
@@ -258,8 +269,7 @@ impl Context<'_> {
             }
             _ if is_within(other, cause) => {
                 covers(cause, other)
-                    && (other.kind != Kind::HotKey
-                        || 2.0 * excess(other, &other.times()) < excess(cause, &other.times()))
+                    && (other.kind != Kind::HotKey || 2.0 * part_of_excess(other, cause, &other.times()) < 1.0)
             }
             _ => {
                 cause.is_of_keys() && is_of_ranges && other.series == Series::Writes && self.is_counted_as(cause, other)
@@ -320,8 +330,8 @@ impl Context<'_> {
         {
             return false;
         }
-        let is_over = reads.times().end <= writes.times().end.saturating_add(self.windows(NEAR));
-        let change = |found: &Found| found.evidence.repeated.unwrap_or(found.rate) - found.usual_rate;
+        let is_over = reads.times().end <= writes.times().end.saturating_add(self.windows(3 * NEAR));
+        let change = |found: &Found| found.repeated().unwrap_or(found.rate) - found.usual_rate;
         let is_less = change(reads).abs() <= READS_PER_WRITE * change(writes).abs();
         let is_end = writes.until_unix_ms.is_some_and(|until| self.is_near(reads.since_unix_ms, until, NEAR));
         match (reads.kind == Kind::Drop, writes.kind == Kind::Drop) {
@@ -398,7 +408,7 @@ impl Context<'_> {
         // Two keys in one range are two incidents, unless one script writes both, as in a job queue.
         let family =
             |found: &Found| text_of(found).map(|text| text.as_bytes()[..stable_length(text.as_bytes())].to_vec());
-        let is_one_script = a.evidence.repeated.or(b.evidence.repeated).is_some()
+        let is_one_script = a.repeated().or(b.repeated()).is_some()
             && family(a).is_some_and(|name| !name.is_empty() && Some(name) == family(b));
         let are_two_keys = a.series == b.series
             && (a.kind == Kind::HotKey && b.kind == Kind::HotKey || b.is_of_keys())

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use super::{
-    baseline::{Pair, typical},
+    baseline::{Pair, level, typical},
     curve::peak,
     numbers::{count, seconds},
 };
@@ -88,11 +88,10 @@ impl Day {
 
     fn levels(&self, ends: &[i64], values: &[f32], step_ms: i64) -> Levels {
         let mut hours = [f32::NAN; HOURS];
-        for (start, level) in (0..).map(|hour| self.start_unix_ms + hour * HOUR_MS).zip(&mut hours) {
+        for (start, hour) in (0..).map(|hour| self.start_unix_ms + hour * HOUR_MS).zip(&mut hours) {
             let [first, end] = [start, start + HOUR_MS].map(|time| ends.partition_point(|end| *end <= time));
-            let known: Vec<_> = values[first..end].iter().copied().filter(|value| !value.is_nan()).collect();
-            if !known.is_empty() {
-                *level = typical(&known);
+            if values[first..end].iter().any(|value| !value.is_nan()) {
+                *hour = level(&values[first..end]);
             }
         }
         Levels { hours, peak: peak(values, step_ms) }

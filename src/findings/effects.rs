@@ -56,11 +56,6 @@ pub(crate) fn elections(traffic: &Traffic<'_>) -> Vec<Election> {
     pairs.map(between).collect()
 }
 
-/// The columns before this one that it is compared with.
-pub(super) fn before(start: usize) -> Range<usize> {
-    start.saturating_sub(BEFORE)..start
-}
-
 /// The median count in these columns, per second. So the errors of one moment are not those of the whole time.
 pub(super) fn rate(commands: &Commands, counts: &[u64], columns: Range<usize>) -> f64 {
     f64::from(median(counts[columns].iter().copied().map(count)) / seconds(commands.step_ms))
@@ -68,8 +63,7 @@ pub(super) fn rate(commands: &Commands, counts: &[u64], columns: Range<usize>) -
 
 /// The command of a finding before and during it. `None` if that is not known.
 fn compared(commands: &Commands, found: &Found, command: &Command) -> Option<Slower> {
-    let during = found.columns(commands.ends());
-    Slower::new(commands, command, found.leader.as_deref(), &[before(during.start), during])
+    Slower::new(commands, command, found.leader.as_deref(), &found.before_and_during(commands.ends()))
 }
 
 /// Whether a slow command is also slower on the same nodes as before. The metrics of a fast node may only have ended.
@@ -86,14 +80,20 @@ pub(super) fn is_costly(commands: &Commands, found: &Found) -> bool {
     let others = commands.all().into_iter().filter(|other| other != command && is_request(&other.name));
     let others = median(others.filter_map(|other| Some(compared(commands, found, &other)?.tail_factor())));
     // Large reads are slow at the leader, too. If requests only wait for a slow leader, it answers them quickly.
-    let during = found.columns(commands.ends());
-    let at = |node| Slower::new(commands, command, Some(node), &[before(during.start), during.clone()]);
+    let times = found.before_and_during(commands.ends());
+    let at = |node| Slower::new(commands, command, Some(node), &times);
     let own = commands.nodes().filter_map(at).map(|own| own.tail_factor()).reduce(f32::min);
     // A command that was not used before has nothing to be compared with. Then it counts if the others are not slow.
     own.map_or(others < MUCH, |own| own >= MUCH * others.max(1.0))
 }
 
 impl Found {
+    /// The columns that it is compared with and its own, among those with these ends.
+    pub(super) fn before_and_during(&self, ends: &[i64]) -> [Range<usize>; 2] {
+        let during = self.columns(ends);
+        [during.start.saturating_sub(BEFORE)..during.start, during]
+    }
+
     /// Nodes have no times and no errors for the requests of S3 and SQS.
     fn has_measured_clients(&self) -> bool {
         !self.kind.is_local() || !matches!(self.evidence.key_kind, Some(Kind::Object | Kind::Queue | Kind::Raw))
@@ -208,8 +208,8 @@ pub(crate) struct Effects {
 impl Effects {
     /// Compares at most so many of the `newest` windows of the finding with the time before it. `None` if there are too few.
     pub(crate) fn new(commands: &Commands, of: &Found, newest: usize) -> Option<Self> {
-        let columns = of.columns(commands.ends());
-        let times = [before(columns.start), columns.start.max(columns.end.saturating_sub(newest))..columns.end];
+        let [before, during] = of.before_and_during(commands.ends());
+        let times = [before, during.start.max(during.end.saturating_sub(newest))..during.end];
         let partial = commands.partial(&times);
         let has_no_node = partial.as_ref().is_some_and(|partial| partial.measured.is_empty());
         if has_no_node || times.iter().any(|columns| columns.len() < MIN_WINDOWS) {

@@ -19,6 +19,7 @@ use crate::{
     matrix::{Series, base64_key},
     node_metrics::Partial,
     signals::{Measure, Subject},
+    text::escape,
 };
 
 /// Something unusual. `openapi.json` describes the fields. Those with a default are not in the answers of earlier daemons.
@@ -100,8 +101,8 @@ pub(crate) struct Evidence {
     pub(super) key_kind: Option<elastickv::Kind>,
     /// All ranges that count them.
     pub(super) rows: Vec<String>,
-    /// How often nodes write them, per second, if that is far more than clients ask for.
-    pub(super) repeated: Option<f64>,
+    /// What nodes had to do for them, if that is how they were found.
+    pub(super) work: Option<Work>,
     /// Whether its ranges have only bookkeeping.
     pub(super) is_bookkeeping: bool,
     /// The Raft groups of a leader that leads too much, and whether it has led them before.
@@ -113,6 +114,13 @@ pub(crate) struct Evidence {
     pub(crate) partial: Option<Partial>,
     /// Whether keys were searched, and clients send no more than usual at the same time.
     pub(super) is_no_key_hot: bool,
+}
+
+/// How often nodes write some keys per second, with what scripts and retries add.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Work {
+    pub(super) rate: f64,
+    pub(super) baseline: f64,
 }
 
 impl Found {
@@ -192,10 +200,22 @@ impl Found {
         self
     }
 
-    /// How links name it, for example `hot_range:writes:1797486432000:route:10`.
+    /// How `part_of` names it, for example `hot_range:writes:1797486432000:route:10`.
     pub(crate) fn id(&self) -> String {
         let id = format!("{}:{}:{}", self.kind, self.series, self.since_unix_ms);
         self.bucket_ids.first().map_or(id.clone(), |bucket| format!("{id}:{bucket}"))
+    }
+
+    /// Whether this is the same finding of one search. Hot keys in one range, or nodes, that begin in one window have one id.
+    pub(crate) fn is(&self, other: &Self) -> bool {
+        self.name == other.name && self.id() == other.id()
+    }
+
+    /// How links name it among `all`: by its id, and by its name if that is needed.
+    pub(crate) fn link(&self, all: &[Self]) -> String {
+        let id = self.id();
+        let is_shared = all.iter().any(|other| other.name != self.name && other.id() == id);
+        if is_shared { format!("{id}~{}", escape(&self.name)) } else { id }
     }
 
     /// Whether somebody should look at it now.
@@ -212,6 +232,18 @@ impl Found {
     pub(super) fn columns(&self, ends: &[i64]) -> Range<usize> {
         let [first, end] = [self.times().start, self.times().end].map(|time| ends.partition_point(|end| *end <= time));
         first..end.max(first)
+    }
+
+    /// How often nodes write its keys per second, if that is far more than clients ask for.
+    pub(super) fn repeated(&self) -> Option<f64> {
+        /// It is worth a word if nodes write a key so many times for each request. One list alone was seen with 1.3.
+        const MANY_MORE: f64 = 1.7;
+        self.evidence.work.map(|work| work.rate).filter(|rate| *rate >= MANY_MORE * self.rate)
+    }
+
+    /// Whether only that has risen. The clients of a node that is overloaded get no more requests through than before.
+    pub(crate) fn has_only_more_work(&self) -> bool {
+        self.repeated().is_some() && self.rate < 2.0 * self.usual_rate
     }
 
     /// Whether it is about user keys or their pattern.

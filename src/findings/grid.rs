@@ -38,15 +38,17 @@ pub(super) struct Grid<'a> {
 }
 
 impl<'a> Grid<'a> {
-    /// `nodes` is the size of the cluster. `None` if no rule is about this series.
+    /// The rule for the hot ranges of a series, if there is one.
+    pub(super) fn rule(series: Series) -> Option<Rule> {
+        rules_for(SubjectKind::Ranges, measure(series)).next()
+    }
+
     pub(super) fn new(
-        traffic: &Traffic<'a>,
-        nodes: usize,
+        (traffic, rule): (&Traffic<'a>, Rule),
+        timeline: Timeline<'a>,
         keys: Option<&Keys<'_>>,
         is_wanted: impl Fn(&RowMeta) -> bool,
-    ) -> Option<Self> {
-        let (timeline, rule) =
-            (Timeline::new(traffic, nodes), rules_for(SubjectKind::Ranges, measure(traffic.series)).next()?);
+    ) -> Self {
         let rows: Vec<usize> = (0..traffic.rows.len()).filter(|&row| is_wanted(&traffic.rows[row].meta)).collect();
         let counts = by_window(traffic, &rows, &timeline);
         let totals = (0..timeline.len()).map(|column| sum(&counts[column * rows.len()..][..rows.len()])).collect();
@@ -58,7 +60,7 @@ impl<'a> Grid<'a> {
             _ => {}
         }
         grid.timeline = grid.timeline.waking(&grid.totals, grid.least);
-        Some(grid)
+        grid
     }
 
     /// The rate of these rows together in each window.

@@ -16,11 +16,7 @@
 //!
 //! `search` runs these steps, and its result is a list of `found`. `docs/findings.md` explains the rules to users.
 //!
-//! # To add a measure
-//!
-//! Add its signal in `signals`, and a row in `rules`. If it is a new kind, add that to `AnyKind`, in the order of causes. Then give it
-//! its words in `summary` and `advice`, its place in `correlate::Context::causes`, and add it to `src/api/openapi.json`, the alert
-//! rules and `docs/findings.md`.
+//! `CONTRIBUTING.md` says how to add a measure or a kind.
 
 mod advice;
 mod baseline;

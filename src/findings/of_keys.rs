@@ -14,7 +14,7 @@ use super::{
     baseline::{Pair, level},
     earlier::{Earlier, Source, Wanted},
     episode::MIN_WINDOWS,
-    found::{Found, Line},
+    found::{Found, Line, Work},
     grid::Grid,
     keys::{Keys, Written, stable_length},
     kind::AnyKind as Kind,
@@ -41,8 +41,6 @@ const MAX_CHANCE: f32 = -16.0;
 const MISSED: f32 = 2.0;
 /// From so many digits on, a number in a key can be a date or a time.
 const DATE_DIGITS: usize = 8;
-/// It is worth a word if nodes write a key so many times for each request. One list alone was seen with 1.3.
-const MANY_MORE: f64 = 1.7;
 
 /// The recorded keys, and the writes of the same time.
 pub(super) struct OfKeys<'a> {
@@ -58,29 +56,29 @@ struct Searched<'a> {
     keys: &'a Keys<'a>,
     totals: Vec<f32>,
     timeline: Timeline<'a>,
+    measure: Measure,
 }
 
 impl OfKeys<'_> {
     /// The findings of the keys' requests.
     pub(super) fn find(&self) -> Vec<Found> {
-        self.find_in(self.keys, Some(Source::Keys))
+        self.find_in(&self.searched(self.keys), Some(Source::Keys))
     }
 
     /// The same by what nodes have to do. A script that changes one field writes the whole hash, and a write that loses against
     /// another one is repeated. The findings tell the requests all the same.
     pub(super) fn find_repeated(&self, writes: &Keys<'_>) -> Vec<Found> {
-        self.find_in(writes, None)
+        self.find_in(&Searched { measure: Measure::StoredWrites, ..self.searched(writes) }, None)
     }
 
     fn searched<'t>(&'t self, keys: &'t Keys<'t>) -> Searched<'t> {
-        let totals =
-            keys.each_window(|at| if keys.totals[at].is_nan() { self.grid.totals[at] } else { keys.totals[at] });
+        let totals = self.totals(keys);
         let timeline = self.grid.timeline.clone().waking(&totals, few_requests(self.grid.timeline.seconds()));
-        Searched { keys, totals, timeline }
+        Searched { keys, totals, timeline, measure: Measure::WriteRequests }
     }
 
-    fn find_in(&self, keys: &Keys<'_>, source: Option<Source>) -> Vec<Found> {
-        let (table, mut all) = (self.searched(keys), Vec::new());
+    fn find_in(&self, table: &Searched<'_>, source: Option<Source>) -> Vec<Found> {
+        let (keys, work, mut all) = (table.keys, table.measure == Measure::StoredWrites, Vec::new());
         let (singles, prefixes) = table.candidates();
         for (lineage, members) in table.lineages(&singles) {
             let has = |key: &[u8]| lineage_of(key) == lineage;
@@ -93,22 +91,23 @@ impl OfKeys<'_> {
             });
             let rates =
                 keys.each_window(|window| hottest_of(keys.written(window), &members).map_or(0.0, |key| key.rate));
-            for seen in self.watch(&table, SubjectKind::Key, &rates, wanted) {
+            for seen in self.watch(table, SubjectKind::Key, &rates, wanted) {
                 let hottest =
                     seen.episode.columns.clone().rev().filter_map(|at| hottest_of(keys.written(at), &members));
                 let Some(key) = hottest.take(MIN_WINDOWS).max_by(|a, b| a.rate.total_cmp(&b.rate)) else { continue };
-                all.extend(self.of_key(keys.key(key.key), &seen, source.is_none().then_some(&rates)));
+                all.extend(self.of_key(keys.key(key.key), &seen, work.then_some(&rates)));
             }
         }
-        for prefix in prefixes {
-            let (group, work) = (keys.with_prefix(prefix), source.is_none());
+        // Scripts write whole structures. A part of a name, such as the first digit of all new jobs, is none.
+        for prefix in prefixes.into_iter().filter(|prefix| !work || stable_length(prefix) == prefix.len()) {
+            let group = keys.with_prefix(prefix);
             let rates = keys.rates(&group);
-            for seen in self.watch(&table, SubjectKind::Pattern, &rates, None) {
+            for seen in self.watch(table, SubjectKind::Pattern, &rates, None) {
                 let Some((kind, prefix)) = table.group(&group, &rates, &seen) else { continue };
                 let told = self.keys.rates(&self.keys.with_prefix(prefix));
                 let subject =
                     Subject::Pattern { pattern: elastickv::group_pattern(prefix), name: elastickv::group_name(prefix) };
-                all.push(self.found(kind, &subject, (&told, &self.totals()), &seen, work.then_some(&rates)));
+                all.push(self.found(kind, &subject, (&told, &self.totals(self.keys)), &seen, work.then_some(&rates)));
             }
         }
         all
@@ -168,7 +167,7 @@ impl OfKeys<'_> {
             };
             let limit = count(*rate);
             for seen in Watch::new(Rule::limit(kind, limit), timeline, &rates, &[]).over(&rates, None) {
-                let mut found = self.found(kind, &subject, (&rates, &self.totals()), &seen, None);
+                let mut found = self.found(kind, &subject, (&rates, &self.totals(self.keys)), &seen, None);
                 (found.evidence.limit, found.evidence.is_done_before) = (Some(limit), false);
                 all.push(found);
             }
@@ -176,21 +175,22 @@ impl OfKeys<'_> {
         all
     }
 
-    fn totals(&self) -> Vec<f32> {
-        self.searched(self.keys).totals
+    /// All requests in each window. Where they are not recorded, the stored writes stand for them.
+    fn totals(&self, keys: &Keys<'_>) -> Vec<f32> {
+        keys.each_window(|at| if keys.totals[at].is_nan() { self.grid.totals[at] } else { keys.totals[at] })
     }
 
     fn watch(&self, table: &Searched<'_>, of: SubjectKind, rates: &[f32], earlier: Option<Wanted<'_>>) -> Vec<Seen> {
         let hours = earlier.map(|wanted| self.earlier.hours(wanted, table.timeline.ends[0])).unwrap_or_default();
         let watch = |rule| Watch::new(rule, &table.timeline, rates, &hours).over(rates, Some(&table.totals));
-        rules_for(of, Measure::WriteRequests).flat_map(watch).collect()
+        rules_for(of, table.measure).flat_map(watch).collect()
     }
 
     fn of_key(&self, key: &[u8], seen: &Seen, work: Option<&Vec<f32>>) -> Option<Found> {
         let row =
             Some(self.keys.with_prefix(key)).filter(|rows| !rows.is_empty() && self.keys.key(rows.start) == key)?.start;
         let rates = self.keys.rates(&(row..row + 1));
-        Some(self.found(Kind::HotKey, &self.keys.subject(row), (&rates, &self.totals()), seen, work))
+        Some(self.found(Kind::HotKey, &self.keys.subject(row), (&rates, &self.totals(self.keys)), seen, work))
     }
 
     /// `rates` and `whole` are requests. `work` is what was watched, if that was something else.
@@ -211,6 +211,8 @@ impl OfKeys<'_> {
             whole: Some(whole),
             is_past: self.is_past,
         };
+        let work =
+            work.map(|work| Work { rate: level(&work[columns.clone()]).into(), baseline: seen.baseline.value.into() });
         let baseline = work.map_or(seen.baseline.value, |_| level(&rates[timeline.before(columns.start)]));
         let seen = Seen { baseline: Pair { value: baseline, ..seen.baseline }, ..seen.clone() };
         let has = |key: &[u8]| match subject {
@@ -225,8 +227,7 @@ impl OfKeys<'_> {
         let extremes = self.earlier.extremes(Wanted::Rows(source, &is_same), seen.since(timeline));
         let mut found = Found::of(kind, Series::Writes, &line, &seen).compared_with(extremes);
         subject.name().unwrap_or_default().clone_into(&mut found.name);
-        let repeated = work.map(|work| f64::from(level(&work[columns.clone()])));
-        found.evidence.repeated = repeated.filter(|repeated| *repeated >= MANY_MORE * found.rate);
+        found.evidence.work = work;
         let Some(hottest) = keys.describe(&mut found, |key| has(keys.key(key)), columns) else { return found };
         let rows = keys.places(hottest, &self.grid.traffic, columns.start + columns.len() / 2);
         found.evidence.rows = rows.iter().map(|row| row.meta.bucket_id.clone()).collect();

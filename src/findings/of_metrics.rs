@@ -2,12 +2,13 @@
 //!
 //! Two findings follow from others: which node is slow, and that scripts fail because they are sent to a follower.
 
-use std::{collections::BTreeMap, ops::Range, slice};
+use std::{collections::BTreeMap, slice, sync::Arc};
 
 use super::{
-    Cluster, Traffic,
+    Cluster,
+    curve::{Curve, Point},
     earlier::{Day, Earlier, Wanted},
-    effects::{Slower, before, rate},
+    effects::{Slower, rate},
     found::{Found, Line},
     kind::AnyKind as Kind,
     numbers::{median, rough},
@@ -77,15 +78,7 @@ impl Metrics {
 
     pub(super) fn find(&self, cluster: &Cluster, earlier: &Earlier) -> Vec<Found> {
         let lines = self.lines();
-        let step_ms = Some(self.commands.step_ms);
-        let traffic = Traffic {
-            series: Series::Reads,
-            column_unix_ms: &lines.ends,
-            column_nodes: &lines.nodes,
-            step_ms,
-            rows: &[],
-        };
-        let timeline = Timeline::new(&traffic, 0);
+        let timeline = Timeline::of_columns(&lines.ends, &lines.nodes, Some(self.commands.step_ms), 0);
         let requests = lines.values.get(&(Subject::Cluster, Measure::Requests)).map_or(&[][..], Vec::as_slice);
         let timeline = timeline.clone().waking(requests, few_requests(timeline.seconds()));
         let mut all = Vec::new();
@@ -141,15 +134,9 @@ impl Lines<'_> {
         found.collect()
     }
 
-    /// The columns of the commands before a finding, and during it.
-    fn times(&self, found: &Found) -> [Range<usize>; 2] {
-        let during = found.columns(self.metrics.commands.ends());
-        [before(during.start), during]
-    }
-
     /// Adds what the requests at each node tell about a finding.
     fn explain(&self, mut found: Found, cluster: &Cluster) -> Vec<Found> {
-        let (commands, times) = (&self.metrics.commands, self.times(&found));
+        let (commands, times) = (&self.metrics.commands, found.before_and_during(self.metrics.commands.ends()));
         let compared =
             if matches!(found.kind, Kind::Slow | Kind::SlowTail) { &times[..] } else { slice::from_ref(&times[1]) };
         let compared: Vec<_> = compared.iter().filter(|columns| !columns.is_empty()).cloned().collect();
@@ -170,7 +157,8 @@ impl Lines<'_> {
     fn with_requests(&self, found: Found, command: &Command) -> Found {
         let commands = &self.metrics.commands;
         let counts = commands.counts(|requests| command.includes(requests));
-        let [usual_rate, rate] = self.times(&found).map(|columns| rate(commands, &counts, columns));
+        let [usual_rate, rate] =
+            found.before_and_during(self.metrics.commands.ends()).map(|columns| rate(commands, &counts, columns));
         Found { rate, usual_rate, share: 0.0, unit: Measure::Requests.unit().to_owned(), ..found }
     }
 
@@ -192,7 +180,11 @@ impl Lines<'_> {
     /// Requests wait at `node`. If they wait nowhere else, that node is slow. If even reads wait at several nodes, it is the leader:
     /// reads need nobody else. Slow writes alone can be any disk, and name no node.
     fn slow_node(&self, mut found: Found, node: &str, cluster: &Cluster) -> Vec<Found> {
-        let (commands, times, leader) = (&self.metrics.commands, self.times(&found), self.leader(&found, cluster));
+        let (commands, times, leader) = (
+            &self.metrics.commands,
+            found.before_and_during(self.metrics.commands.ends()),
+            self.leader(&found, cluster),
+        );
         let slower = |node: &str, is_wanted: fn(&str) -> bool| -> Vec<Slower> {
             let all = commands.all().into_iter().filter(|command| is_wanted(&command.name));
             all.filter_map(|command| Slower::new(commands, &command, Some(node), &times)).collect()
@@ -224,18 +216,34 @@ impl Lines<'_> {
             let (name, subject) = (slowest.command.name.clone(), Some(Subject::Command(slowest.command.clone())));
             let mut symptom =
                 Found { kind: Kind::Slow, series, name, subject, leader: Some(slow.clone()), ..found.clone() };
-            (symptom.evidence.baseline, symptom.evidence.value) = slowest.medians();
+            let evidence = &mut symptom.evidence;
+            (evidence.baseline, evidence.value) = slowest.medians();
+            (evidence.measure, evidence.curve) =
+                (Some(Measure::Median), Arc::new(self.medians(&slowest.command, node)));
             self.with_requests(symptom, &slowest.command)
         });
         (found.name, found.subject, found.leader) = (slow.clone(), Some(Subject::Node { id: slow }), leader);
         [found].into_iter().chain(symptom).collect()
     }
 
+    /// The median time of a command for the clients of one node.
+    fn medians(&self, command: &Command, node: &str) -> Curve {
+        let (commands, times) = (&self.metrics.commands, self.metrics.commands.times(command, Some(node)));
+        let point = |(at, &end): (usize, &i64)| {
+            Some(Point { end, affected: times.latency(at..at + 1)?.median_ms, others: 0.0 })
+        };
+        Curve {
+            step_ms: commands.step_ms,
+            points: commands.ends().iter().enumerate().filter_map(point).collect(),
+            moved: None,
+        }
+    }
+
     /// Followers don't pass scripts on to the leader: they answer with an error.
     fn scripts(&self, errors: &Found, command: &Command, cluster: &Cluster) -> Option<Found> {
         /// In the window of an election, some still succeed.
         const NEARLY_ALL: f64 = 0.8;
-        let (commands, [_, during]) = (&self.metrics.commands, self.times(errors));
+        let (commands, [_, during]) = (&self.metrics.commands, errors.before_and_during(self.metrics.commands.ends()));
         let leader = self.leader(errors, cluster);
         let rate = |node: &str, is_wanted: fn(&Requests) -> bool| {
             let counts = commands.counts_at(node, |requests| command.includes(requests) && is_wanted(requests));

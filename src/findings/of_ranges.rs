@@ -9,7 +9,7 @@ use std::{ops::Range, sync::Arc};
 
 use super::{
     Severity, Shape,
-    baseline::{Baseline, MIN_MEMORY, Pair, typical},
+    baseline::{Baseline, MIN_MEMORY, Pair, level, typical},
     earlier::{Earlier, Source, Wanted},
     episode::{End, Episode, MIN_WINDOWS},
     found::{Found, Line},
@@ -104,8 +104,10 @@ impl Ranges<'_> {
             episode: whole,
         };
         let found = self.found(kind, &rows, &seen)?;
-        // While a range is hot, its baseline can get out of date.
-        Some(found).filter(|found| kind != Kind::HotRange || found.rate >= 2.0 * found.usual_rate)
+        // While a range is hot, its baseline can get out of date. And bursts must also matter on average.
+        let least = if found.evidence.is_in_bursts { grid.least.into() } else { 0.0 };
+        Some(found)
+            .filter(|found| kind != Kind::HotRange || found.rate - found.usual_rate >= found.usual_rate.max(least))
     }
 
     /// A range that has had more than half of the traffic all the time. Nobody knows whether that is usual.
@@ -143,11 +145,12 @@ impl Ranges<'_> {
         found.name = place_of(&[], &[]);
         self.add_keys(&mut found, &[], columns);
         let Some(keys) = self.keys.filter(|_| grid.traffic.series == Series::Writes) else { return Some(found) };
-        let before: Vec<f32> =
-            keys.totals[grid.timeline.before(columns.start)].iter().copied().filter(|it| !it.is_nan()).collect();
-        if before.len() >= MIN_MEMORY && keys.totals[columns.clone()].iter().all(|total| !total.is_nan()) {
+        let before = &keys.totals[grid.timeline.before(columns.start)];
+        if before.iter().filter(|total| !total.is_nan()).count() >= MIN_MEMORY
+            && keys.totals[columns.clone()].iter().all(|total| !total.is_nan())
+        {
             let line = Line { measure: Measure::WriteRequests, values: &keys.totals, ..line };
-            let seen = Seen { baseline: Pair { value: typical(&before), whole: 0.0 }, ..seen.clone() };
+            let seen = Seen { baseline: Pair { value: level(before), whole: 0.0 }, ..seen.clone() };
             let Found { rate, usual_rate, unit, evidence, .. } = Found::of(kind, Series::Writes, &line, &seen);
             (found.evidence.measure, found.evidence.curve) = (evidence.measure, evidence.curve);
             (found.evidence.value, found.evidence.baseline) = (rate, usual_rate);

@@ -97,7 +97,7 @@ pub(crate) fn returning(mut habits: Vec<Habit>, step_ms: i64) -> Vec<Habit> {
     let mut findings: Vec<Found> = listed.iter().map(|(habit, _)| habit.finding.clone()).collect();
     correlate::link(&mut findings, &[], Context { step_ms, ..Context::default() });
     let returning = findings.into_iter().filter_map(|finding| {
-        let is_it = |(habit, _): &&(Habit, _)| habit.finding.id() == finding.id() && habit.finding.name == finding.name;
+        let is_it = |(habit, _): &&(Habit, _)| habit.finding.is(&finding);
         let (habit, times) = listed.iter().find(is_it)?;
         let (summary, advice) = (summary(habit, times), Vec::new());
         Some(Habit {

@@ -27,6 +27,8 @@ pub(super) struct Rule {
     windows: usize,
     /// A pause of this length does not end it, milliseconds.
     pause_ms: i64,
+    /// Its ratio to the rest must double, instead of its share of the whole.
+    pub(super) is_against_the_rest: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -70,6 +72,8 @@ pub(super) const SHARE_RISE: f32 = 2.0;
 pub(super) const HOT_RISE: f32 = 5.0;
 pub(super) const HOT_SHARE: f32 = 0.2;
 const HOT: Test = Test::Part { rise: HOT_RISE, share: HOT_SHARE, of: Whole::Cluster };
+/// A flooded job queue had five times its work on nodes that could do no more. A quiet one never had three times for three windows.
+const BUSIER: Test = Test::Part { rise: 4.0, share: HOT_SHARE, of: Whole::Cluster };
 /// Whole clusters varied by up to half within an hour.
 const SURGE: Test = Test::Rises { rise: 3.0, share: 0.0 };
 const DROP: Test = Test::Falls { fall: 3.0 };
@@ -80,9 +84,12 @@ const MUCH_SLOWER: Test = Test::Worsens { rise: 10.0 };
 /// Applications had up to 2% of errors that they handle themselves.
 const FAILING: Test = Test::Part { rise: 3.0, share: 0.05, of: Whole::Own(Measure::Requests) };
 
-pub(super) const RULES: [Rule; 24] = [
+pub(super) const RULES: [Rule; 26] = [
     row(Kind::HotKey, Of::Key, Measure::WriteRequests, HOT, FEW_REQUESTS),
     row(Kind::HotRange, Of::Pattern, Measure::WriteRequests, HOT, FEW_REQUESTS),
+    // With what nodes repeat. A quiet job queue had half of that, so its share could not double when it was flooded.
+    row(Kind::HotKey, Of::Key, Measure::StoredWrites, HOT, FEW_REQUESTS),
+    row(Kind::HotRange, Of::Pattern, Measure::StoredWrites, BUSIER, FEW_REQUESTS).against_the_rest(),
     row(Kind::HotRange, Of::Ranges, Measure::StoredWrites, HOT, FEW_REQUESTS),
     row(Kind::Surge, Of::Cluster, Measure::StoredWrites, SURGE, FEW_REQUESTS),
     row(Kind::Drop, Of::Cluster, Measure::StoredWrites, DROP, FEW_REQUESTS),
@@ -116,7 +123,7 @@ pub(super) const RULES: [Rule; 24] = [
 ];
 
 const fn row(kind: Kind, of: Of, measure: Measure, test: Test, least: f32) -> Rule {
-    Rule { kind, of, measure, test, least, windows: MIN_WINDOWS, pause_ms: 0 }
+    Rule { kind, of, measure, test, least, windows: MIN_WINDOWS, pause_ms: 0, is_against_the_rest: false }
 }
 
 /// The rules for such signals.
@@ -142,6 +149,10 @@ impl Rule {
 
     const fn outlasts(self, pause_ms: i64) -> Self {
         Self { pause_ms, ..self }
+    }
+
+    const fn against_the_rest(self) -> Self {
+        Self { is_against_the_rest: true, ..self }
     }
 
     pub(super) fn windows(&self) -> usize {

@@ -68,16 +68,17 @@ impl Search {
 
     fn add_series(&mut self, traffic: &Traffic<'_>, input: &Input<'_>, timeline: &Timeline<'_>) {
         let (Background { earlier, limits, key_writes, patterns, .. }, is_past) = (&self.background, input.is_past);
+        let Some(rule) = Grid::rule(traffic.series) else { return };
         let keys = input.hot_keys.as_ref().map(|keys| Keys::new(keys, timeline));
-        let (keys, nodes) = (keys.as_ref(), input.cluster.nodes);
-        let Some(grid) = &Grid::new(traffic, nodes, keys, |row| !row.bookkeeping) else { return };
+        let keys = keys.as_ref();
+        let grid = &Grid::new((traffic, rule), timeline.clone(), keys, |row| !row.bookkeeping);
         let groups = &Groups::new(traffic, timeline, &input.cluster);
         let (found, baselines) = Ranges { grid, groups, keys, earlier, is_past }.find();
         self.found.extend(found);
         self.baselines.insert(traffic.series.to_string(), baselines.into_iter().collect());
         // Reads of bookkeeping are only checks before writes.
-        let has_bookkeeping = grid.rows.len() < traffic.rows.len() && traffic.series != Series::Reads;
-        if let Some(grid) = &has_bookkeeping.then(|| Grid::new(traffic, nodes, keys, |_| true)).flatten() {
+        if grid.rows.len() < traffic.rows.len() && traffic.series != Series::Reads {
+            let grid = &Grid::new((traffic, rule), timeline.clone(), keys, |_| true);
             let (found, _) = Ranges { grid, groups, keys, earlier, is_past }.find();
             self.found.extend(found.into_iter().filter(|found| found.evidence.is_bookkeeping));
         }

@@ -158,7 +158,7 @@ pub(super) fn follow(grid: &Grid<'_>, usual: &mut Usual, levels: &mut [Watch<'_>
     }
     ended.append(&mut active);
     ended.sort_by_key(|track| track.spots[0].column);
-    join_parts(ended).into_iter().flat_map(divide_at_turns).collect()
+    join_parts(ended).into_iter().flat_map(divide_at_turns).map(|track| track.traced(grid)).collect()
 }
 
 /// Adds the spot to the nearest track, if one is near enough.
@@ -274,6 +274,31 @@ impl Track {
         let last = self.last();
         let earlier = &self.spots[self.spots.len().saturating_sub(LATELY)];
         (last.centre - earlier.centre) / size(last.column - earlier.column).max(1.0)
+    }
+
+    /// Follows a quick movement beyond both of its ends. In busy ranges, it does not stand out, but it adds as much as elsewhere.
+    fn traced(mut self, grid: &Grid<'_>) -> Self {
+        let (first, last) = (self.spots[0].clone(), self.last().clone());
+        let speed = (last.centre - first.centre) / size(last.column - first.column).max(1.0);
+        if speed.abs() < 1.0 || self.distance_moved().is_none() || self.spots.len() < MIN_JUMPS {
+            return self;
+        }
+        let added = |spot: &Spot| spot.count - self.usual(spot.rows.clone());
+        let least = median(self.spots.iter().map(added)) / 2.0;
+        let expected = |from: &Spot, column: usize| {
+            let centre = from.centre + speed * (size(column) - size(from.column));
+            let [start, end] =
+                [-0.5, 0.5].map(|side| whole((centre + 0.5 + side * speed.abs()).max(0.0)).min(grid.rows.len()));
+            let count = sum(&grid.window(column)[start..end]);
+            let spot = Spot { column, rows: start..end, centre, count, is_hot: false, is_hot_range: false };
+            Some(spot).filter(|spot| !spot.rows.is_empty() && added(spot) >= least)
+        };
+        let before: Vec<_> = (0..first.column).rev().map_while(|column| expected(&first, column)).collect();
+        let after: Vec<_> =
+            (last.column + 1..grid.timeline.len()).map_while(|column| expected(&last, column)).collect();
+        self.spots.splice(..0, before.into_iter().rev());
+        self.spots.extend(after);
+        self
     }
 
     /// Its episode, if the spots for which `is_hot` holds make one. It stays the same while the spot is out of sight.

@@ -234,6 +234,15 @@ fn of_traffic(found: &Found) -> String {
     let is_word = matches!(&found.subject, Some(Subject::Key { key, .. }) if !key.is_empty() && elastickv::container(key).is_none());
     let to = format!("{upper} {} {}{name}", preposition(found.series), if is_word { "the key " } else { "" });
     let is_of_requests = found.evidence.measure == Some(Measure::WriteRequests);
+    if let Some(work) = found.evidence.work.filter(|_| found.has_only_more_work()) {
+        let [rate, usual] = [work.rate, work.baseline].map(number);
+        return format!(
+            "Nodes {} {}{name} {rate} times per second instead of {usual} {}, because of scripts or retries. Requests: about {now}.",
+            found.tense("have written", "wrote"),
+            if is_word { "the key " } else { "" },
+            found.since()
+        );
+    }
     match found.kind {
         Kind::Surge | Kind::Drop => format!("{}.", found.change(&format!("All {counted}"))),
         _ if found.severity == Severity::Info && !found.evidence.is_done_before => {
@@ -269,7 +278,7 @@ fn notes(found: &Found, hides_keys: bool) -> String {
     let is_of_requests = evidence.measure == Some(Measure::WriteRequests);
     let order =
         (found.kind == Kind::Moving && is_of_requests).then(|| " Each new key follows the one before.".to_owned());
-    let repeated = evidence.repeated.map(|rate| {
+    let repeated = found.repeated().filter(|_| !found.has_only_more_work()).map(|rate| {
         let write = found.tense("write", "wrote");
         format!(" Nodes {write} {} times per second for it, because of scripts or retries.", number(rate))
     });
@@ -316,9 +325,12 @@ fn headline(found: &Found) -> Headline {
     let (name, share, counted, on) = (found.short_name(), percent(found.share), nouns(found.series).0, found.on());
     let (is, text) = (|now, past| found.tense(now, past), str::to_owned);
     let (none, ratio) = (String::new, found.rate / found.usual_rate.max(f64::MIN_POSITIVE));
-    let gets = format!(" {} {share} of all {counted}", is("gets", "had"));
+    let gets = match found.repeated().filter(|_| found.has_only_more_work()) {
+        Some(rate) => format!(" {} written {} times per second", is("is", "was"), number(rate)),
+        None => format!(" {} {share} of all {counted}", is("gets", "had")),
+    };
     let (title, before, subject, after) = match (found.kind, &found.subject) {
-        (Kind::HotKey, _) => ("One hot key", none(), name, gets),
+        (Kind::HotKey, _) => ("A hot key", none(), name, gets),
         (Kind::HotRange, Some(Subject::Pattern { pattern, .. })) => {
             ("Hot keys", none(), elastickv::pattern_name(pattern), gets)
         }
@@ -441,6 +453,12 @@ pub(crate) fn brief(found: &Found) -> String {
     let (what, to) = (if is_stored { "stored writes" } else { nouns(found.series).0 }, preposition(found.series));
     let place = if found.name.is_empty() { &place_of(&found.start, &found.end) } else { &found.name };
     match (found.kind, &found.headline) {
+        // Its requests have not risen.
+        (Kind::HotKey | Kind::HotRange | Kind::Moving, _)
+            if found.rate < 1.5 * found.usual_rate && found.is_of_keys() =>
+        {
+            format!("{now}  {what} {to} {place}")
+        }
         (Kind::HotKey | Kind::HotRange | Kind::Moving, _) => format!("{before} → {now}  {what} {to} {place}"),
         (Kind::Surge | Kind::Drop, _) => format!("{before} → {now}  all {what}"),
         (Kind::Scan, _) => format!("{now}  one pass through {place}"),

@@ -32,11 +32,21 @@ pub(super) struct Timeline<'a> {
 
 impl<'a> Timeline<'a> {
     pub(super) fn new(traffic: &Traffic<'a>, nodes: usize) -> Self {
-        let counted = traffic.column_nodes;
+        let mut timeline = Self::of_columns(traffic.column_unix_ms, traffic.column_nodes, traffic.step_ms, nodes);
+        for split_unix_ms in traffic.rows.iter().filter_map(|row| row.meta.split_unix_ms) {
+            if let Some(here) = timeline.breaks.get_mut(timeline.ends.partition_point(|end| *end <= split_unix_ms)) {
+                *here = true;
+            }
+        }
+        timeline
+    }
+
+    /// `counted` is how many of all `nodes` are in each column.
+    pub(super) fn of_columns(ends: &'a [i64], counted: &[u32], step_ms: Option<i64>, nodes: usize) -> Self {
         let late = counted.windows(2).rev().take(MAX_LATE).take_while(|pair| pair[1] < pair[0]).count();
         let counted = &counted[..counted.len() - late];
-        let ends = &traffic.column_unix_ms[..counted.len()];
-        let step_ms = traffic.step_ms.unwrap_or_else(|| usual_distance(ends)).max(1);
+        let ends = &ends[..counted.len()];
+        let step_ms = step_ms.unwrap_or_else(|| usual_distance(ends)).max(1);
         let memory = usize::try_from(MEMORY.min(MEMORY_MS / step_ms)).unwrap_or_default().max(MIN_MEMORY);
         // If there are more nodes than shortly before, one has joined, or it was restarted and has lost its past.
         let compare = |is_wanted: fn(&u32, &u32) -> bool| -> Vec<bool> {
@@ -44,11 +54,6 @@ impl<'a> Timeline<'a> {
             (0..).zip(counted).map(|(column, now)| before(column).is_some_and(|most| is_wanted(now, most))).collect()
         };
         let (mut breaks, partial) = (compare(|now, before| now > before), compare(|now, before| now < before));
-        for split_unix_ms in traffic.rows.iter().filter_map(|row| row.meta.split_unix_ms) {
-            if let Some(here) = breaks.get_mut(ends.partition_point(|end| *end <= split_unix_ms)) {
-                *here = true;
-            }
-        }
         for (column, pair) in (1..).zip(ends.windows(2)) {
             // After such a pause, nothing is known about the time before.
             breaks[column] |= (pair[1] - pair[0]) / step_ms > i64::try_from(memory).unwrap_or(i64::MAX);

@@ -9,10 +9,7 @@ use super::{
     rules::{Rule, SHARE_RISE, Test},
     timeline::Timeline,
 };
-use crate::{
-    signals::{Measure, SubjectKind},
-    times::HOUR_MS,
-};
+use crate::{signals::SubjectKind, times::HOUR_MS};
 
 /// On Sundays, traffic can be far from the daily rhythm all the time. So it must also change by this factor.
 const CHANGE: f32 = 1.5;
@@ -282,10 +279,15 @@ impl<'a> Watch<'a> {
         match self.rule.test {
             Test::Part { rise, share, .. } => {
                 let among_usual = baseline.whole - baseline.value + value;
-                let is_sampled = self.rule.measure == Measure::WriteRequests && value >= LEAST_SHARE * whole;
-                let among = if is_sampled && self.rule.of == SubjectKind::Key { whole.min(among_usual) } else { whole };
-                let usual_share = baseline.value / baseline.whole.max(self.least);
-                rises(rise) && value >= part * share * among && value >= part * SHARE_RISE * usual_share * whole
+                let is_one_of_several = self.rule.of == SubjectKind::Key && value >= LEAST_SHARE * whole;
+                let among = if is_one_of_several { whole.min(among_usual) } else { whole };
+                let (then, now) = if self.rule.is_against_the_rest {
+                    (baseline.whole - baseline.value, whole - value)
+                } else {
+                    (baseline.whole, whole)
+                };
+                let usual_share = baseline.value / then.max(self.least);
+                rises(rise) && value >= part * share * among && value >= part * SHARE_RISE * usual_share * now
             }
             Test::Rises { rise, share } => rises(rise) && value >= part * share * whole,
             // The whole has the hot spots, too: traffic that moves to one of them is no drop.

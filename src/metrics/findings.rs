@@ -51,7 +51,7 @@ pub(super) fn register(findings: &Assessment, naming: &Naming, registry: &mut Re
     let incidents: Vec<_> = lasting().filter(explained).take(NAMED).collect();
     // Without user keys, two findings can have the same labels. Then the more important one is shown.
     for finding in incidents.into_iter().rev() {
-        named.get_or_create(&naming.labels(finding)).set(finding.share);
+        named.get_or_create(&naming.labels(finding, findings)).set(finding.share);
     }
     let [rate, share] = [(); 2].map(|()| Family::<Labels<1>, Gauge<f64, AtomicU64>>::default());
     registry.register("hottest_range_rate", "Traffic of the hottest range of user data, per second", rate.clone());
@@ -72,13 +72,15 @@ fn labels(finding: &Found) -> Labels<3> {
 }
 
 impl Naming {
-    fn labels(&self, finding: &Found) -> Labels<7> {
+    fn labels(&self, finding: &Found, all: &Assessment) -> Labels<7> {
         let [kind, severity, series] = labels(finding);
         let name =
             if self.user_keys && !finding.name.is_empty() { finding.name.clone() } else { name_of_range(finding) };
         let leader = finding.leader.as_deref().unwrap_or_default();
         let since = utc(finding.since_unix_ms);
-        let id: String = byte_serialize(finding.id().as_bytes()).collect();
+        // The link must not tell more than the name does.
+        let link = if name == finding.name { all.link(finding) } else { finding.id() };
+        let id: String = byte_serialize(link.as_bytes()).collect();
         let base = self.public_url.as_ref().map_or("", Url::as_str).trim_end_matches('/');
         [
             kind,

@@ -114,6 +114,11 @@ impl Assessment {
         self.findings.iter().filter(|finding| finding.part_of.is_none())
     }
 
+    /// How a link names one of its findings.
+    pub(crate) fn link(&self, finding: &Found) -> String {
+        finding.link(&self.findings)
+    }
+
     /// They are as large as all the rest, and only the page wants them.
     pub(crate) fn without_baselines(self) -> Self {
         Self { baselines: None, ..self }

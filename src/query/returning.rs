@@ -15,6 +15,7 @@ use crate::{
     findings::{AnyKind as Kind, EARLY_OR_LATE_MS, Every, Found, Returns, Severity, count, typical},
     history::{Counted, History, Rows, Wanted, is_key},
     matrix::{MAX_ROWS, RowMeta, Table},
+    signals::Subject,
     text,
     times::{DAY_MS, MINUTE_MS},
 };
@@ -156,7 +157,7 @@ impl<'a> Past<'a> {
         let answer = answer.inspect_err(|error| log::error!("{error}")).ok()?.only_requests();
         let step_ms = answer.step_ms?;
         let is_affected = |meta: &RowMeta| match &prefix {
-            _ if is_of_commands => is_read_of(&finding.name, meta),
+            _ if is_of_commands => is_read_of(finding.subject.as_ref(), meta),
             Some(prefix) => is_key(meta) && text::key(&unwrapped(meta.start_bytes())).starts_with(prefix),
             None => true,
         };
@@ -178,10 +179,10 @@ impl<'a> Past<'a> {
     }
 }
 
-/// Whether the row has the reads that a finding about hot reads names.
-fn is_read_of(name: &str, row: &RowMeta) -> bool {
+/// Whether the row has the successful reads of this command or table.
+fn is_read_of(subject: Option<&Subject>, row: &RowMeta) -> bool {
     let requests = row.bucket_id.split_once('@').and_then(|(requests, _)| requests.parse::<Requests>().ok());
-    requests.is_some_and(|requests| requests.are_reads_of(name))
+    requests.zip(subject).is_some_and(|(requests, subject)| subject.has(&requests) && requests.are_reads())
 }
 
 /// How the names of the affected keys begin. `None` if they are not known, or have nothing in common.

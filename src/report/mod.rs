@@ -18,6 +18,8 @@ use crate::{
     nodes::Context,
     query::{Asked, Assessment, FindingsQuery, Looked, look, recorded_commands},
     questions::NoMatrix,
+    signals::Subject,
+    text::escape,
     times::DAY_MS,
 };
 
@@ -36,7 +38,7 @@ pub(crate) struct ReportQuery {
     pub(crate) is_picture: bool,
 }
 
-/// The parts of [`Found::id`].
+/// The parts of [`Found::link`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Wanted {
     kind: Kind,
@@ -44,22 +46,32 @@ struct Wanted {
     /// Links of alerts have no time.
     since_unix_ms: Option<i64>,
     bucket_id: Option<String>,
+    name: Option<String>,
 }
 
 impl Wanted {
-    fn parse(id: &str) -> Option<Self> {
+    fn parse(link: &str) -> Option<Self> {
+        let (id, name) = link.split_once('~').map_or((link, None), |(id, name)| (id, Some(name.to_owned())));
         let mut parts = id.splitn(4, ':');
         Some(Self {
             kind: Kind::parse(parts.next()?)?,
             series: parts.next()?.parse().ok()?,
             since_unix_ms: parts.next().map(str::parse).transpose().ok()?,
             bucket_id: parts.next().map(str::to_owned),
+            name,
         })
     }
 
     /// The nearest one. Later windows can show that a hot range is one hot key, so the kind may be another one.
     fn find<'a>(&self, all: &'a [Found]) -> Option<&'a Found> {
-        let is_there = |finding: &&Found| self.bucket_id.as_ref().is_none_or(|id| finding.bucket_ids.contains(id));
+        // Who may not see user keys gets their ranges.
+        let is_named = |finding: &Found, name: &str| {
+            escape(&finding.name) == escape(name) || matches!(finding.subject, Some(Subject::Ranges { .. }))
+        };
+        let is_there = |finding: &&Found| {
+            self.bucket_id.as_ref().is_none_or(|id| finding.bucket_ids.contains(id))
+                && self.name.as_ref().is_none_or(|name| is_named(finding, name))
+        };
         let is_same = |finding: &&Found| finding.kind == self.kind && finding.series == self.series;
         let Some(since) = self.since_unix_ms else { return all.iter().filter(is_there).find(is_same) };
         let shift = |finding: &&Found| finding.since_unix_ms.abs_diff(since);

@@ -16,7 +16,7 @@ use crate::{
     node_metrics::{Commands, Partial},
     query::Coverage,
     signals::Measure,
-    text::{date, escape, listed, plural},
+    text::{date, escape, listed, plural, shell_word},
 };
 
 /// How many windows tell a rate: one alone can be chance.
@@ -120,7 +120,7 @@ impl Story {
         let ((writes, upper), name, share) = (nouns(finding.series), code(&finding.name), percent(finding.share));
         let leader = finding.leader.as_deref().map_or_else(|| "One node".into(), text);
         let on = text(&Partial::on(finding.evidence.partial.as_ref()));
-        if self.returning.iter().any(|one| one.id() == finding.id()) {
+        if self.returning.iter().any(|one| one.is(finding)) || finding.has_only_more_work() {
             return format!("**{}**", text(finding.summary.trim()));
         }
         match finding.kind {
@@ -218,7 +218,7 @@ impl Story {
         }));
         let notes = self.notes.iter().flatten();
         entries.extend(notes.map(|note| (note.unix_ms, format!("Somebody noted: {}", text(&note.text)))));
-        let is_other = |other: &&Found| other.id() != self.finding.id();
+        let is_other = |other: &&Found| !other.is(&self.finding);
         let others = self.others.iter().filter(is_other).filter(|other| other.severity == Severity::Warning);
         entries.extend(others.map(|other| {
             let until = other.until_unix_ms.map_or_else(String::new, |until| format!(" until {}", self.clock(until)));
@@ -340,7 +340,7 @@ impl Story {
             notes.unwrap_or_default(),
             self.moment(self.now_ms),
             env!("CARGO_PKG_VERSION"),
-            markup::code(&format!("keyviz-fanout report {}", self.finding.id()))
+            markup::code(&format!("keyviz-fanout report {}", shell_word(&self.finding.link(&self.others))))
         )
     }
 

@@ -3,7 +3,7 @@
 use pulldown_cmark::{Event as Markup, Options, Parser};
 use serde_json::json;
 
-use super::Story;
+use super::{Story, Wanted};
 use crate::{
     findings::{
         Background, Found, Input, find_with,
@@ -14,6 +14,7 @@ use crate::{
     merge::Merged,
     node_metrics::Commands,
     query::Coverage,
+    signals::Subject,
 };
 
 const HOT: usize = 7;
@@ -52,6 +53,21 @@ fn story(finding: Found, traffic: Merged) -> Story {
 fn told(story: &Story) -> String {
     let text = story.markdown();
     text.split("## What helps").next().unwrap().to_owned()
+}
+
+#[test]
+fn a_link_with_a_name_means_only_that_key() {
+    let range = found(&writes(hot));
+    let key = |name: &str| {
+        let subject = Some(Subject::Key { key: name.into(), name: name.to_owned() });
+        Found { subject, name: name.to_owned(), ..range.clone() }
+    };
+    let keys = [key("a"), key("b~c:d")];
+    let wanted = Wanted::parse(&keys[1].link(&keys)).unwrap();
+    assert_eq!(wanted.find(&keys).unwrap().name, "b~c:d");
+    assert!(wanted.find(&keys[..1]).is_none());
+    // For those who may not see keys.
+    assert!(wanted.find(&[range]).is_some());
 }
 
 #[test]

@@ -21,7 +21,7 @@ pub(crate) use selection::Selection;
 pub(crate) use tally::{Reading, Tally};
 
 use crate::{
-    elastickv::Command,
+    elastickv::{Command, Requests, Scope},
     matrix::{base64_key, to_f64},
     words::words,
 };
@@ -92,6 +92,16 @@ impl Subject {
             Self::Ranges { .. } => SubjectKind::Ranges,
             Self::Key { .. } => SubjectKind::Key,
             Self::Pattern { .. } => SubjectKind::Pattern,
+        }
+    }
+
+    /// Whether these requests count for it.
+    pub(crate) fn has(&self, requests: &Requests) -> bool {
+        match (self, &requests.scope) {
+            (Self::Table { table }, Scope::Table(other)) => table == other,
+            (Self::Command(command), _) => command.includes(requests),
+            (Self::Cluster, _) => requests.protocol().is_some(),
+            _ => false,
         }
     }
 

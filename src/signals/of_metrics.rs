@@ -7,7 +7,7 @@ use std::{
 
 use super::{Measure, Point, Selection, Signal, Signals, Subject, SubjectKind, Timeline, rows::Row};
 use crate::{
-    elastickv::{Command, Outcome, Requests, Scope, reads_data},
+    elastickv::{Command, Outcome, Requests, reads_data},
     matrix::{Table, sum, to_f64},
     node_metrics::Commands,
 };
@@ -197,15 +197,7 @@ impl Both<'_> {
 
     /// The wanted requests of a subject, by the series `commands`.
     fn counted(&self, subject: &Subject, is_wanted: impl Fn(&Requests) -> bool) -> Vec<Option<Point>> {
-        let counts = self.commands.counts(|requests| {
-            let is_of_subject = match (subject, &requests.scope) {
-                (Subject::Table { table }, Scope::Table(other)) => table == other,
-                (Subject::Command(command), _) => command.includes(requests),
-                (Subject::Cluster, _) => requests.protocol().is_some(),
-                _ => false,
-            };
-            is_of_subject && is_wanted(requests)
-        });
+        let counts = self.commands.counts(|requests| subject.has(requests) && is_wanted(requests));
         let counted = |at: usize| Point::counted(self.timeline.per_second(counts[at]), self.lacks_a_node[at]);
         self.in_commands.iter().map(|column| counted((*column)?)).collect()
     }

@@ -33,7 +33,7 @@ fn findings_are_right() {
 #[ignore = "takes some minutes; `make findings-score` runs it"]
 fn print_score() {
     let number = |name: &str, default| env::var(name).map_or(default, |text| text.parse().unwrap());
-    let (seed, count) = (number("SEED", 1), number("COUNT", 100));
+    let (seed, count) = (number("SEED", 1), number("COUNT", 20));
     let tables = [
         ("One request is one count", Table::new::<Scenario>(seed, count)),
         ("Counts as in a real cluster", Table::new::<RealCluster>(seed, count)),

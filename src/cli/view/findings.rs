@@ -7,9 +7,9 @@ use jiff::Timestamp;
 use super::text::{ago, clock, date, shorten, some_of, wrap};
 use crate::{
     elastickv::EMPTY,
-    findings::{Found, Habit, Severity, brief},
+    findings::{AnyKind, Found, Habit, Severity, brief},
     query::{Assessment, Findings, FindingsAnswer, Restarts},
-    text::escape,
+    text::{escape, shell_word},
 };
 
 /// Indentation below the first line of a finding.
@@ -66,7 +66,7 @@ pub(crate) fn render_all(answer: &Assessment, options: &Options, out: &mut impl 
     }
     let returning: Vec<_> = returning.iter().filter(|one| one.finding.part_of.is_none()).collect();
     blocks.extend((!returning.is_empty()).then(|| expected(&returning, options.width)));
-    blocks.extend(ended.first().map(|newest| list(newest, &ended, options)));
+    blocks.extend(ended.first().map(|newest| list(newest, &ended, answer, options)));
     if options.is_terminal {
         blocks.reverse();
     }
@@ -130,7 +130,7 @@ fn expected(returning: &[&Habit], width: usize) -> String {
 }
 
 /// A line for each finding that has ended: when, and what.
-fn list(newest: &Found, ended: &[&Found], &Options { width, now, .. }: &Options) -> String {
+fn list(newest: &Found, ended: &[&Found], all: &Assessment, &Options { width, now, .. }: &Options) -> String {
     // Only the time if it is today.
     let minute = |unix_ms: i64| {
         let is_today = date(unix_ms) == date(now.as_millisecond());
@@ -139,7 +139,9 @@ fn list(newest: &Found, ended: &[&Found], &Options { width, now, .. }: &Options)
     let mut lines = vec!["Ended (times are UTC):".to_owned()];
     lines.extend(ended.iter().take(ENDED).map(|finding| {
         let (since, until) = (minute(finding.since_unix_ms), clock(finding.until_unix_ms.unwrap_or_default()));
-        let line = format!("{:INDENT$}{since}–{until:.5}  {}", "", brief(finding));
+        let is_its_errors = |other: &Found| other.kind == AnyKind::Errors && other.part_of == Some(finding.id());
+        let errors = if all.findings.iter().any(is_its_errors) { "with errors: " } else { "" };
+        let line = format!("{:INDENT$}{since}–{until:.5}  {errors}{}", "", brief(finding));
         shorten(&escape(&line), width).into_owned()
     }));
     if ended.len() > ENDED {
@@ -150,5 +152,6 @@ fn list(newest: &Found, ended: &[&Found], &Options { width, now, .. }: &Options)
     let quoted = |time: String| if time.contains(' ') { format!("'{time}'") } else { time };
     let [from, to] = [newest.since_unix_ms, end].map(|at| quoted(minute(at)));
     lines.push(format!("More: keyviz-fanout findings --from {from} --to {to}"));
+    lines.push(format!("For a post-mortem: keyviz-fanout report {}", shell_word(&all.link(newest))));
     lines.join("\n")
 }

@@ -135,6 +135,19 @@ fn a_key_that_nodes_write_again_and_again_is_told_by_its_requests() {
 }
 
 #[test]
+fn a_flooded_job_queue_is_named_as_a_whole_also_if_its_clients_get_no_more_through() {
+    let queue = |before, after| {
+        ["q:jobs:1001", "q:jobs:1002", "q:jobs:active", "q:jobs:events", "q:jobs:id", "q:jobs:wait"]
+            .map(|key| (key, before, after))
+    };
+    let found =
+        found_by(&queue(30, 30), Background { key_writes: Some(table(&queue(240, 1500))), ..Background::default() });
+    let text = "Nodes have written keys that begin with q:jobs: 150 times per second instead of 24 since 11:50 UTC, because of \
+                scripts or retries. Requests: about 3/s.";
+    assert_eq!(found.iter().map(|found| &found.summary[..]).collect::<Vec<_>>(), [text]);
+}
+
+#[test]
 fn a_pattern_can_be_ignored_or_have_a_limit_of_its_own() {
     let keys = [("import:7", 0, 6000)];
     assert_eq!(names(&keys, Background { ignored: vec!["import:*".into()], ..Background::default() }), [""; 0]);

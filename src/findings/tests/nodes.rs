@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::{findings::released, matrix::Table};
+use crate::{
+    findings::{Curve, released},
+    matrix::Table,
+};
 
 /// The series `health`. Each row is a measure and its subject, as in `up:node:n1`, with a value for each minute.
 fn health(rows: &[(&str, Vec<u64>)]) -> Health {
@@ -115,4 +118,23 @@ fn scripts_that_are_sent_to_a_follower_are_the_cause_of_their_errors() {
         (vec!["scripts_on_follower".into(), "+errors".into()], text)
     );
     assert_eq!(kinds(&found("n2")), ["errors"]);
+}
+
+#[test]
+fn a_slow_command_at_one_node_has_the_curve_of_its_own_median() {
+    let rows =
+        [timed("n1", "GET", SLOW / 5), timed("n1", "SET", SLOW), timed("n2", "GET", FAST), timed("n2", "SET", FAST)];
+    let found = found_in_metrics(&commands(&rows));
+    let slow = found.iter().find(|found| found.kind == AnyKind::Slow).unwrap();
+    let during = Curve::median(slow.evidence.curve.parts(&slow.times()).1);
+    assert!((during - slow.evidence.value).abs() < 1.0, "{during} ms in {}", slow.summary);
+}
+
+#[test]
+fn two_nodes_that_fail_at_once_have_a_link_each() {
+    let health = health(&[("up:node:n2", then(1, 0)), ("up:node:n3", then(1, 0))]);
+    let found = found_with_health(&commands(&[timed("n1", "SET", FAST)]), &health, Background::default());
+    let links: Vec<_> = found.iter().map(|one| one.link(&found)).collect();
+    assert_eq!(links, ["node_down:writes:2400000~n2", "node_down:writes:2400000~n3"]);
+    assert_eq!(found[0].link(&found[..1]), found[0].id());
 }
