@@ -14,7 +14,7 @@ use crate::{
     compare::{ComparisonQuery, comparison},
     daemon::{Access, Denied},
     history::History,
-    matrix::By,
+    matrix::{By, InvalidQuery, first},
     node_metrics::Counters,
     nodes::{Answers, AskedFor, Caller, Context, Failure, Question, Snapshot},
     query::{
@@ -58,6 +58,12 @@ pub(super) async fn matrix(access: Access, text: String) -> Result<Response, Api
     if access.is_for_daemon() {
         let own = ask_local(&access, access.caller.clone(), OwnMatrix(query.as_asked())).await?;
         return Ok(in_parts(vec![own]));
+    }
+    if by != By::Range && !selected_nodes(&text).is_empty() {
+        return Err(InvalidQuery(
+            "keys and patterns are recorded for the whole cluster; remove node, or use by=range".to_owned(),
+        )
+        .into());
     }
     if by == By::Pattern {
         let (context, history) = recorded_for(&access).await?;
@@ -150,15 +156,32 @@ pub(super) async fn findings(access: Access, query: String) -> Result<Response, 
     // Many daemons ask. If each of them started a search, nodes would have much to do.
     if access.asked_for == Some(AskedFor::Daemon) {
         let latest = access.latest_findings().await?.ok_or_else(|| ApiError::not_found("there are no findings yet"))?;
-        return Ok(serialized(&*latest));
+        return Ok(serialized(&Assessment::clone(&latest).without_baselines()));
     }
-    let has_baselines = match crate::matrix::first(&query, "baselines").as_deref() {
-        None | Some("false") => false,
-        Some("true") => true,
-        Some(_) => return Err(crate::matrix::InvalidQuery("baselines must be true or false".to_owned()).into()),
+    let (has_baselines, is_recent) = (switch(&query, "baselines")?, switch(&query, "recent")?);
+    let answer = match FindingsQuery::parse(&query)? {
+        query if !is_recent => find(&access, query).await?,
+        query if query != FindingsQuery::default() => {
+            return Err(InvalidQuery(
+                "recent findings are those of the last day; remove recent, or series and the times".to_owned(),
+            )
+            .into());
+        }
+        _ => {
+            // They name user keys. Who may not see these has to wait for a search.
+            let Ok(Some(latest)) = access.latest_findings().await else {
+                access.history().await?;
+                return Ok(Response::new(StatusCode::NoContent));
+            };
+            Assessment::clone(&latest)
+        }
     };
-    let answer = find(&access, FindingsQuery::parse(&query)?).await?;
     Ok(serialized(&if has_baselines { answer } else { answer.without_baselines() }))
+}
+
+fn switch(query: &str, name: &str) -> Result<bool, InvalidQuery> {
+    let value = first(query, name).map_or(Ok(false), |text| text.parse());
+    value.map_err(|_| InvalidQuery(format!("{name} must be true or false")))
 }
 
 /// Only those who may see user keys get them.

@@ -216,7 +216,7 @@ impl Access {
         &self.service.recorder.earlier
     }
 
-    /// What was unusual a minute ago, for another daemon: to look for it again costs much.
+    /// What was unusual a minute ago, for another daemon or a first look: to look for it again costs much.
     pub(crate) async fn latest_findings(&self) -> Result<Option<Arc<Assessment>>, Denied> {
         self.history_with_keys().await?;
         Ok(self.service.recorder.recent_findings())

@@ -300,7 +300,7 @@ impl Recorder {
 
     async fn search(&self, context: &Context, history: &Arc<History>) -> Option<Assessment> {
         let found = cluster_findings(context, (Some(history), &self.earlier), FindingsQuery::default(), true);
-        Box::pin(found).await.ok().map(Assessment::without_baselines)
+        Box::pin(found).await.ok()
     }
 
     fn log_warnings(&self, own: &Own) {

@@ -76,14 +76,19 @@ impl Replay {
 
     /// Asks with the role `full`. `target` is what follows `/admin/api/v1/keyviz/`.
     pub(crate) fn get(&self, target: &str) -> Value {
+        let (status, body) = self.ask(target);
+        assert_eq!(status, 200, "{target}: {body}");
+        serde_json::from_str(&body).unwrap()
+    }
+
+    /// The status and the body of any answer.
+    fn ask(&self, target: &str) -> (u16, String) {
         let url = Url::parse(&format!("http://localhost/admin/api/v1/keyviz/{target}")).unwrap();
         let session = self.service.active().own().sessions.unwrap().own(Role::Full);
         let mut request = Request::new(Method::Get, url);
         request.insert_header("Cookie", format!("admin_session={session}"));
         let mut response: Response = task::block_on(api::app(Arc::clone(&self.service)).respond(request)).unwrap();
-        let body = task::block_on(response.body_string()).unwrap();
-        assert_eq!(response.status(), 200, "{target}: {body}");
-        serde_json::from_str(&body).unwrap()
+        (response.status().into(), task::block_on(response.body_string()).unwrap())
     }
 
     /// The recorded rate per second of the keys that begin with `keys`, in the columns that end in this time.

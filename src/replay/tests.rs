@@ -11,7 +11,10 @@ const USUAL: i64 = 8;
 /// Whether the first warnings name what has happened. Each key that was hot may have its own.
 fn names(scenario: &Scenario, warnings: &[Value]) -> bool {
     let first = warnings.iter().take(scenario.clients.len().max(1));
-    let said: String = first.filter_map(|warning| warning["summary"].as_str()).collect();
+    // Of many keys, examples are enough.
+    let examples =
+        |warning: &Value| if warning["kind"] == "hot_range" { warning["top_keys"].to_string() } else { String::new() };
+    let said: String = first.map(|warning| warning["summary"].to_string() + &examples(warning)).collect();
     !said.is_empty() && scenario.names.iter().all(|name| said.contains(name))
 }
 
@@ -23,6 +26,18 @@ fn a_hot_key_of_a_real_application_is_recorded_and_named() {
     assert_eq!(warnings[0]["leader"], "n2");
     assert_eq!(replay.get("matrix?by=pattern")["column_measured"].as_array().unwrap().last().unwrap(), true);
     assert_eq!(replay.get("commands")["nodes"], serde_json::json!(["n1", "n2", "n3"]));
+}
+
+#[test]
+fn the_findings_of_the_alerts_can_be_had_without_a_search() {
+    let replay = Replay::new(Recording::apps(), Recording::apps().scenario("limiter").from_unix_ms, "");
+    assert_eq!(replay.ask("findings?recent=true").0, 204);
+    replay.next_window(i64::MAX);
+    let [first, second] = [(); 2].map(|()| replay.get("findings?recent=true"));
+    assert_eq!((&first, &first["quiet"]["known"]), (&second, &false.into()));
+    assert_ne!(first["generated_at"], replay.get("findings")["generated_at"]);
+    assert_eq!(replay.ask("findings?recent=true&series=reads").0, 400);
+    assert_eq!(replay.ask("matrix?by=pattern&node=n1").0, 400);
 }
 
 #[test]
@@ -57,7 +72,7 @@ fn play_all(recording: &'static Recording) -> Vec<&'static str> {
         // The clients of some have stopped a few seconds before their end.
         replay.play_until(scenario.to_unix_ms - 4000);
         let mut warnings = replay.warnings();
-        warnings.retain(|it| it["since_unix_ms"].as_i64().unwrap() > scenario.from_unix_ms - 2 * recording.step_ms());
+        warnings.retain(|it| it["since_unix_ms"].as_i64().unwrap() >= scenario.from_unix_ms - 2 * recording.step_ms());
         named.extend(names(scenario, &warnings).then_some(&*scenario.name));
         println!("{}{}", scenario.name, if named.last() == Some(&&*scenario.name) { ": named" } else { "" });
         for clients in &scenario.clients {
