@@ -3,7 +3,7 @@
 //! 1. [`reduce`] leaves out what is only another view of the same traffic, and what other data contradicts.
 //! 2. [`link`] makes symptoms a part of their cause, and puts causes first.
 
-use std::{cmp::Reverse, ops::Range};
+use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 
 use super::{
     Severity,
@@ -190,16 +190,13 @@ fn part_of_excess(narrow: &Found, wide: &Found, times: &Range<i64>) -> f64 {
 fn has_better_name(wide: &Found, all: &[Found]) -> bool {
     let times = wide.times();
     let narrow = || all.iter().filter(|narrow| is_within(narrow, wide) && covers(narrow, wide));
-    let mut keys: Vec<_> = narrow()
-        .filter(|it| it.kind == Kind::HotKey)
-        .map(|key| (text_of(key), part_of_excess(key, wide, &times)))
-        .collect();
-    keys.sort_by(|a, b| b.1.total_cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
-    keys.dedup_by(|a, b| a.0 == b.0);
+    let keys = || narrow().filter(|it| it.kind == Kind::HotKey);
+    // A job queue also has a few keys that each of its scripts writes. They are no better name for it.
+    let few = keys().filter(|key| key.evidence.work.is_none() || wide.evidence.work.is_none());
+    let few: BTreeMap<_, _> = few.map(|key| (text_of(key), part_of_excess(key, wide, &times))).collect();
     let is_most = |narrow: &Found| narrow.kind != Kind::HotKey && part_of_excess(narrow, wide, &times) >= MOST;
-    // Of many hot keys, only one that has half by itself is the better name.
-    keys.truncate(if keys.len() > FEW_KEYS { 1 } else { FEW_KEYS });
-    !keys.is_empty() && 2.0 * keys.iter().map(|key| key.1).sum::<f64>() >= 1.0
+    few.len() <= FEW_KEYS && 2.0 * few.values().sum::<f64>() >= 1.0
+        || keys().any(|key| 2.0 * part_of_excess(key, wide, &times) >= 1.0)
         || wide.kind != Kind::Moving && narrow().any(is_most)
 }
 

@@ -9,7 +9,7 @@ use crate::{
     elastickv::EMPTY,
     findings::{AnyKind, Found, Habit, Severity, brief},
     query::{Assessment, Findings, FindingsAnswer, Restarts},
-    text::{escape, shell_word},
+    text::escape,
 };
 
 /// Indentation below the first line of a finding.
@@ -152,6 +152,6 @@ fn list(newest: &Found, ended: &[&Found], all: &Assessment, &Options { width, no
     let quoted = |time: String| if time.contains(' ') { format!("'{time}'") } else { time };
     let [from, to] = [newest.since_unix_ms, end].map(|at| quoted(minute(at)));
     lines.push(format!("More: keyviz-fanout findings --from {from} --to {to}"));
-    lines.push(format!("For a post-mortem: keyviz-fanout report {}", shell_word(&all.link(newest))));
+    lines.push("For a post-mortem: keyviz-fanout report".to_owned());
     lines.join("\n")
 }
