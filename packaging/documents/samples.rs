@@ -33,8 +33,9 @@ pub(crate) const EXAMPLE: Sample = Sample {
 
 pub(crate) const PACKAGED: Sample = Sample {
     path: "packaging/deb/config.toml",
-    head: r#"# keyviz-fanout: if the node on this host uses its default ports, this file needs no edit. Otherwise, correct local.url and
-# membership.raft below. Then run `systemctl reload keyviz-fanout`, which fails if the file has a mistake.
+    head: r#"# keyviz-fanout: `sudo keyviz-fanout init --write` fits this file to the node on this host. By hand, correct local.url and
+# membership.raft below, and name the cluster's key in auth.signing_key_file: the history needs it. Then run
+# `systemctl reload keyviz-fanout`, which fails if the file has a mistake.
 #
 # A key that is commented out has the value shown. The daemon applies an edit within two seconds, except for keys marked
 # "Restart". It ignores a file with a mistake: `systemctl status keyviz-fanout`, `keyviz-fanout status` and the journal say
