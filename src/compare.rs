@@ -810,9 +810,8 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::history::measured_window;
+    use crate::{history::measured_window, times::MINUTE_MS};
 
-    const MINUTE_MS: i64 = 60_000;
     const START: i64 = 1_795_392_000_000;
 
     fn route(id: u32, start: &str, end: &str) -> RowMeta {
@@ -1061,5 +1060,11 @@ mod tests {
             (0..30).map(time).min().unwrap_or_default()
         };
         println!("show a day: {:?}, compare it with the day before: {:?}", fastest(&show), fastest(&compare));
+    }
+
+    #[test]
+    fn without_times_the_last_period_is_compared_with_the_one_before() {
+        let wanted = ComparisonQuery::parse("shift_ms=60000").unwrap().wanted(Counted::Writes, START);
+        assert_eq!(wanted.map(|wanted| wanted.from_unix_ms), [1, 2].map(|nth| Some(START - nth * MINUTE_MS)));
     }
 }

@@ -234,9 +234,14 @@ pub(super) const LIMITS: Kind<Vec<super::Limit>> = Kind {
     show: |limits| limits.iter().map(|limit| format!("{}={}", limit.pattern, limit.rate)).collect(),
 };
 
+/// Such as `500` or `500/s`.
+pub(super) fn parse_rate(text: &str) -> Option<u64> {
+    text.trim().trim_end_matches("/s").parse().ok()
+}
+
 fn parse_limit(text: &str) -> Result<super::Limit, String> {
-    let rate = |rate: &str| rate.trim().trim_end_matches("/s").parse().ok().filter(|rate| *rate > 0);
-    match text.rsplit_once('=').and_then(|(pattern, text)| Some((pattern, rate(text)?))) {
+    match text.rsplit_once('=').and_then(|(pattern, text)| Some((pattern, parse_rate(text).filter(|rate| *rate > 0)?)))
+    {
         Some((pattern, rate)) => Ok(super::Limit { pattern: parse_pattern(pattern.trim_end())?, rate }),
         None => Err(format!(
             "{} must end with `=` and whole requests per second, at least 1 and without a comma, as in \"job:*=500\"",
@@ -295,12 +300,12 @@ fn list<T>(
 
 /// Whether people wrote the whole list into this string, as other programs take it.
 fn has_several(text: &str) -> bool {
-    let mut parts = text.split(|c: char| ",;".contains(c) || c.is_whitespace()).filter(|part| !part.is_empty());
+    let parts: Vec<_> =
+        text.split(|c: char| ",;".contains(c) || c.is_whitespace()).filter(|part| !part.is_empty()).collect();
     // `n1 :8080` is one address with a space too many, and `job:* = 500` and `job:*=1,000` are one limit each.
-    let is_rest = |first: &str, second: &str| {
-        second.starts_with([':', '=']) || first.contains('=') && second.trim_end_matches("/s").parse::<u64>().is_ok()
-    };
-    parts.next().zip(parts.next()).is_some_and(|(first, second)| !is_rest(first, second))
+    let is_rest =
+        |pair: &[&str]| pair[1].starts_with([':', '=']) || pair[0].contains('=') && parse_rate(pair[1]).is_some();
+    !parts.windows(2).all(is_rest)
 }
 
 pub(super) const LISTEN: Kind<SocketAddr> = Kind::text("an address", parse_listen, |address| json!(address));

@@ -1,6 +1,6 @@
 //! Key patterns that most likely don't do what their author wants. They are only warnings, because a key can be any text.
 
-use super::{Loaded, Problem, problem::quote};
+use super::{Loaded, Problem, kind::parse_rate, problem::quote};
 use crate::elastickv::SCHEMES;
 
 pub(super) fn doubts(loaded: &Loaded) -> Vec<Problem> {
@@ -41,7 +41,7 @@ fn meant_scheme(pattern: &str) -> Option<&'static str> {
 }
 
 fn has_limit(pattern: &str) -> bool {
-    pattern.rsplit_once('=').is_some_and(|(_, rate)| rate.trim().trim_end_matches("/s").parse::<u64>().is_ok())
+    pattern.rsplit_once('=').is_some_and(|(_, rate)| parse_rate(rate).is_some())
 }
 
 #[cfg(test)]
@@ -66,6 +66,7 @@ mod tests {
             ("findings.limits = ['job:*']", "must end with `=`"),
             ("findings.limits = ['job:*=0']", "at least 1"),
             ("findings.limits = ['job:*=1,000']", "without a comma"),
+            ("findings.limits = ['job:* = 500, cart:* = 50']", "several in one string"),
             ("findings.limits = ['*=5']", "has no fixed text"),
         ] {
             assert!(said(line).starts_with("f:2:") && said(line).contains(hint), "{line}: {}", said(line));

@@ -192,8 +192,11 @@ fn has_better_name(wide: &Found, all: &[Found]) -> bool {
     let narrow = || all.iter().filter(|narrow| is_within(narrow, wide) && covers(narrow, wide));
     let keys = || narrow().filter(|it| it.kind == Kind::HotKey);
     // A job queue also has a few keys that each of its scripts writes. They are no better name for it.
-    let few = keys().filter(|key| key.evidence.work.is_none() || wide.evidence.work.is_none());
-    let few: BTreeMap<_, _> = few.map(|key| (text_of(key), part_of_excess(key, wide, &times))).collect();
+    let mut few = BTreeMap::new();
+    for key in keys().filter(|key| key.evidence.work.is_none() || wide.evidence.work.is_none()) {
+        let most = few.entry(text_of(key)).or_insert(0.0);
+        *most = part_of_excess(key, wide, &times).max(*most);
+    }
     let is_most = |narrow: &Found| narrow.kind != Kind::HotKey && part_of_excess(narrow, wide, &times) >= MOST;
     few.len() <= FEW_KEYS && 2.0 * few.values().sum::<f64>() >= 1.0
         || keys().any(|key| 2.0 * part_of_excess(key, wide, &times) >= 1.0)
@@ -290,7 +293,7 @@ impl Context<'_> {
             .any(|level| 2.0 * drop.evidence.value >= level)
     }
 
-    /// Whether a finding about ranges does not outlast these keys. The ranges stay hot a bit longer, while nodes clean up.
+    /// Whether a finding about ranges does not outlast these keys or writes. The ranges stay hot a bit longer, while nodes clean up.
     fn ends_with(&self, ranges: &Found, keys: &Found) -> bool {
         overlap(keys, ranges) && ranges.times().end <= keys.times().end.saturating_add(self.windows(3 * NEAR))
     }
@@ -327,12 +330,12 @@ impl Context<'_> {
         {
             return false;
         }
-        let is_over = reads.times().end <= writes.times().end.saturating_add(self.windows(3 * NEAR));
+        let is_over = self.ends_with(reads, writes);
         let change = |found: &Found| found.repeated().unwrap_or(found.rate) - found.usual_rate;
         let is_less = change(reads).abs() <= READS_PER_WRITE * change(writes).abs();
         let is_end = writes.until_unix_ms.is_some_and(|until| self.is_near(reads.since_unix_ms, until, NEAR));
         match (reads.kind == Kind::Drop, writes.kind == Kind::Drop) {
-            (true, true) => is_over && overlap(reads, writes),
+            (true, true) => is_over,
             (false, false) => self.is_near(reads.since_unix_ms, writes.since_unix_ms, NEAR) && is_over && is_less,
             // There are as many checks as before the writes.
             _ => is_end && is_less,

@@ -243,7 +243,12 @@ impl Found {
 
     /// Whether only that has risen. The clients of a node that is overloaded get no more requests through than before.
     pub(crate) fn has_only_more_work(&self) -> bool {
-        self.repeated().is_some() && self.rate < 2.0 * self.usual_rate
+        self.repeated().is_some() && !self.has_more_requests()
+    }
+
+    /// The sampled requests of a job queue varied by less than double.
+    pub(super) fn has_more_requests(&self) -> bool {
+        self.rate >= 2.0 * self.usual_rate
     }
 
     /// Whether it is about user keys or their pattern.

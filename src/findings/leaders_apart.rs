@@ -35,7 +35,7 @@ use crate::{
     merge::MergedRow,
     nodes::Routes,
     signals::Subject,
-    text::escape,
+    text::{escape, shell_word},
 };
 
 /// The first key after all those that begin with [`HOME`].
@@ -266,7 +266,7 @@ impl<'a> Search<'a> {
             // raftadmin wants this for all addresses except loopback.
             let is_loopback = ["localhost:", "127.", "[::1]:"].iter().any(|start| leader.starts_with(start));
             let allow = if is_loopback { "" } else { "RAFTADMIN_ALLOW_INSECURE=true " };
-            let [leader, to, target] = [&leader, to, &target].map(quoted);
+            let [leader, to, target] = [&leader, to, &target].map(shell_word);
             format!("{allow}raftadmin {leader} leadership_transfer_to_server {to} {target}")
         });
         Advice { text, command }
@@ -360,9 +360,4 @@ const PORT: &str = "PORT";
 fn is_plain(text: &str) -> bool {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "._:-[]".contains(c);
     !text.is_empty() && !text.starts_with('-') && text.chars().all(is_plain)
-}
-
-/// Shells replace text in brackets, as in IPv6 addresses, by the names of files.
-fn quoted(text: &str) -> String {
-    if text.contains('[') { format!("'{text}'") } else { text.to_owned() }
 }

@@ -72,7 +72,7 @@ pub(super) const SHARE_RISE: f32 = 2.0;
 pub(super) const HOT_RISE: f32 = 5.0;
 pub(super) const HOT_SHARE: f32 = 0.2;
 const HOT: Test = Test::Part { rise: HOT_RISE, share: HOT_SHARE, of: Whole::Cluster };
-/// A flooded job queue had five times its work on nodes that could do no more. A quiet one never had three times for three windows.
+/// Four lies between a quiet job queue, which stayed below three, and a flooded one on nodes that could do no more, which had five.
 const BUSIER: Test = Test::Part { rise: 4.0, share: HOT_SHARE, of: Whole::Cluster };
 /// Whole clusters varied by up to half within an hour.
 const SURGE: Test = Test::Rises { rise: 3.0, share: 0.0 };

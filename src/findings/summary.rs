@@ -453,11 +453,8 @@ pub(crate) fn brief(found: &Found) -> String {
     let (what, to) = (if is_stored { "stored writes" } else { nouns(found.series).0 }, preposition(found.series));
     let place = if found.name.is_empty() { &place_of(&found.start, &found.end) } else { &found.name };
     match (found.kind, &found.headline) {
-        // Its requests have not risen.
-        (Kind::HotKey | Kind::HotRange | Kind::Moving, _)
-            if found.rate < 1.5 * found.usual_rate && found.is_of_keys() =>
-        {
-            format!("{now}  {what} {to} {place}")
+        (_, Some(Headline { subject, after, .. })) if found.is_of_keys() && !found.has_more_requests() => {
+            format!("{subject}{after}")
         }
         (Kind::HotKey | Kind::HotRange | Kind::Moving, _) => format!("{before} → {now}  {what} {to} {place}"),
         (Kind::Surge | Kind::Drop, _) => format!("{before} → {now}  all {what}"),

@@ -18,7 +18,8 @@ CREATE TABLE range (
 CREATE INDEX range_by_bucket ON range (bucket_id);
 
 -- Counts: up to 60 columns of one series. `first_ms` and `last_ms` are the ends of the first and of the last one. If
--- several parts have the same column, its counts are their sum.
+-- several parts have the same column, its counts are their sum. The series are `writes`, `reads`, `write_bytes` and
+-- `read_bytes` of ranges; `keys`, `patterns`, `repeated` and `measured` of user keys; `commands` and `health` of the metrics.
 CREATE TABLE part (
     id INTEGER PRIMARY KEY, series TEXT NOT NULL, first_ms INTEGER NOT NULL, last_ms INTEGER NOT NULL, step_ms INTEGER NOT NULL,
     rows INTEGER NOT NULL, total INTEGER NOT NULL, columns TEXT NOT NULL, notes TEXT NOT NULL, ranges BLOB NOT NULL, marks BLOB NOT NULL,

@@ -79,7 +79,7 @@ impl Naming {
         let leader = finding.leader.as_deref().unwrap_or_default();
         let since = utc(finding.since_unix_ms);
         // The link must not tell more than the name does.
-        let link = if name == finding.name { all.link(finding) } else { finding.id() };
+        let link = if name == finding.name && name.len() <= MAX_NAME { all.link(finding) } else { finding.id() };
         let id: String = byte_serialize(link.as_bytes()).collect();
         let base = self.public_url.as_ref().map_or("", Url::as_str).trim_end_matches('/');
         [

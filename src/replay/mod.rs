@@ -76,15 +76,15 @@ impl Replay {
 
     /// Asks with the role `full`. `target` is what follows `/admin/api/v1/keyviz/`.
     pub(crate) fn get(&self, target: &str) -> Value {
-        let (status, body) = self.ask(target);
+        let (status, body) = self.ask(target, Role::Full);
         assert_eq!(status, 200, "{target}: {body}");
         serde_json::from_str(&body).unwrap()
     }
 
     /// The status and the body of any answer.
-    fn ask(&self, target: &str) -> (u16, String) {
+    fn ask(&self, target: &str, role: Role) -> (u16, String) {
         let url = Url::parse(&format!("http://localhost/admin/api/v1/keyviz/{target}")).unwrap();
-        let session = self.service.active().own().sessions.unwrap().own(Role::Full);
+        let session = self.service.active().own().sessions.unwrap().own(role);
         let mut request = Request::new(Method::Get, url);
         request.insert_header("Cookie", format!("admin_session={session}"));
         let mut response: Response = task::block_on(api::app(Arc::clone(&self.service)).respond(request)).unwrap();

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{Recording, Replay, Scenario};
-use crate::matrix::to_f64;
+use crate::{matrix::to_f64, session::Role};
 
 /// So many windows tell the findings what is usual.
 const USUAL: i64 = 8;
@@ -31,13 +31,14 @@ fn a_hot_key_of_a_real_application_is_recorded_and_named() {
 #[test]
 fn the_findings_of_the_alerts_can_be_had_without_a_search() {
     let replay = Replay::new(Recording::apps(), Recording::apps().scenario("limiter").from_unix_ms, "");
-    assert_eq!(replay.ask("findings?recent=true").0, 204);
+    assert_eq!(replay.ask("findings?recent=true", Role::Full).0, 204);
     replay.next_window(i64::MAX);
     let [first, second] = [(); 2].map(|()| replay.get("findings?recent=true"));
     assert_eq!((&first, &first["quiet"]["known"]), (&second, &false.into()));
+    assert_eq!(replay.ask("findings?recent=true", Role::ReadOnly).0, 204, "they name user keys");
     assert_ne!(first["generated_at"], replay.get("findings")["generated_at"]);
-    assert_eq!(replay.ask("findings?recent=true&series=reads").0, 400);
-    assert_eq!(replay.ask("matrix?by=pattern&node=n1").0, 400);
+    assert_eq!(replay.ask("findings?recent=true&series=reads", Role::Full).0, 400);
+    assert_eq!(replay.ask("matrix?by=pattern&node=n1", Role::Full).0, 400);
 }
 
 #[test]

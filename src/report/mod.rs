@@ -62,15 +62,17 @@ impl Wanted {
         })
     }
 
-    /// The nearest one. Later windows can show that a hot range is one hot key, so the kind may be another one.
     fn find<'a>(&self, all: &'a [Found]) -> Option<&'a Found> {
+        let Some(name) = &self.name else { return self.nearest(all, |_| true) };
         // Who may not see user keys gets their ranges.
-        let is_named = |finding: &Found, name: &str| {
-            escape(&finding.name) == escape(name) || matches!(finding.subject, Some(Subject::Ranges { .. }))
-        };
+        let range = || self.nearest(all, |finding| matches!(finding.subject, Some(Subject::Ranges { .. })));
+        self.nearest(all, |finding| escape(&finding.name) == escape(name)).or_else(range)
+    }
+
+    /// Later windows can show that a hot range is one hot key, so the kind may be another one.
+    fn nearest<'a>(&self, all: &'a [Found], may_be: impl Fn(&Found) -> bool) -> Option<&'a Found> {
         let is_there = |finding: &&Found| {
-            self.bucket_id.as_ref().is_none_or(|id| finding.bucket_ids.contains(id))
-                && self.name.as_ref().is_none_or(|name| is_named(finding, name))
+            may_be(finding) && self.bucket_id.as_ref().is_none_or(|id| finding.bucket_ids.contains(id))
         };
         let is_same = |finding: &&Found| finding.kind == self.kind && finding.series == self.series;
         let Some(since) = self.since_unix_ms else { return all.iter().filter(is_there).find(is_same) };

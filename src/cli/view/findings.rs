@@ -9,7 +9,7 @@ use crate::{
     elastickv::EMPTY,
     findings::{AnyKind, Found, Habit, Severity, brief},
     query::{Assessment, Findings, FindingsAnswer, Restarts},
-    text::escape,
+    text::{escape, shell_word},
 };
 
 /// Indentation below the first line of a finding.
@@ -139,8 +139,10 @@ fn list(newest: &Found, ended: &[&Found], all: &Assessment, &Options { width, no
     let mut lines = vec!["Ended (times are UTC):".to_owned()];
     lines.extend(ended.iter().take(ENDED).map(|finding| {
         let (since, until) = (minute(finding.since_unix_ms), clock(finding.until_unix_ms.unwrap_or_default()));
+        // Of findings that began together, the first one stands for all.
+        let is_first = ended.iter().find(|other| other.id() == finding.id()).is_some_and(|first| first.is(finding));
         let is_its_errors = |other: &Found| other.kind == AnyKind::Errors && other.part_of == Some(finding.id());
-        let errors = if all.findings.iter().any(is_its_errors) { "with errors: " } else { "" };
+        let errors = if is_first && all.findings.iter().any(is_its_errors) { "with errors: " } else { "" };
         let line = format!("{:INDENT$}{since}–{until:.5}  {errors}{}", "", brief(finding));
         shorten(&escape(&line), width).into_owned()
     }));
@@ -149,8 +151,7 @@ fn list(newest: &Found, ended: &[&Found], all: &Assessment, &Options { width, no
     }
     // The end is rounded up, so that the range includes the finding.
     let end = newest.until_unix_ms.unwrap_or_default().saturating_add(59_999);
-    let quoted = |time: String| if time.contains(' ') { format!("'{time}'") } else { time };
-    let [from, to] = [newest.since_unix_ms, end].map(|at| quoted(minute(at)));
+    let [from, to] = [newest.since_unix_ms, end].map(|at| shell_word(&minute(at)));
     lines.push(format!("More: keyviz-fanout findings --from {from} --to {to}"));
     lines.push("For a post-mortem: keyviz-fanout report".to_owned());
     lines.join("\n")

@@ -1,7 +1,10 @@
 //! Hot keys and key patterns.
 
 use super::*;
-use crate::{config::Limit, findings::Shape};
+use crate::{
+    config::Limit,
+    findings::{Shape, brief},
+};
 
 /// The recorded keys: `p0071`, and four others of the same range.
 fn keys(first: impl Fn(usize) -> u64, others: u64) -> Merged {
@@ -145,6 +148,12 @@ fn a_flooded_job_queue_is_named_as_a_whole_also_if_its_clients_get_no_more_throu
     let text = "Nodes have written keys that begin with q:jobs: 150 times per second instead of 24 since 11:50 UTC, because of \
                 scripts or retries. Requests: about 3/s.";
     assert_eq!(found.iter().map(|found| &found.summary[..]).collect::<Vec<_>>(), [text]);
+    assert_eq!(brief(&found[0]), "q:jobs:* is written 150 times per second");
+    // The keys that each script writes are hot, too, and have half of what is new.
+    let mut work = queue(400, 1400);
+    work[3..].iter_mut().for_each(|key| (key.1, key.2) = (60, 1200));
+    let names = names(&queue(30, 30), Background { key_writes: Some(table(&work)), ..Background::default() });
+    assert_eq!(names, ["keys that begin with q:jobs:"]);
 }
 
 #[test]

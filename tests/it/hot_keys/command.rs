@@ -102,6 +102,7 @@ fn everything_that_a_finding_names_is_found() {
     for (name, found) in [("user:*", "user:*: "), ("…3305*", "*3305*: "), ("us…02", "user:330502: ")] {
         let (code, out) = keys(&daemon, name);
         assert!(code == Some(0) && out.starts_with(found) && out.contains(" estimated requests"), "{name}: {out}");
+        assert!(out.replace('\n', " ").contains("Only its hottest keys count here"), "{name}: {out}");
     }
     for name in ["all Redis keys", "all keys"] {
         let (code, out) = keys(&daemon, name);
