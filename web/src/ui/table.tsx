@@ -95,7 +95,7 @@ function Headings({ counts, latest, by }: { counts: string; latest: string; by: 
         <Heading by="key" text={{ range: "Key range", key: "Key", pattern: "Pattern" }[by]} />
         <Heading
           by="total"
-          text={`Total ${counts}${{ range: "", key: ", at least", pattern: ", estimated" }[by]}`}
+          text={`Total ${counts}${{ range: "", key: ", at least", pattern: counts.startsWith("estimated") ? "" : ", estimated" }[by]}`}
           kind="number"
         />
         <Heading by="peak" text="Peak window" kind="number" />
