@@ -253,7 +253,7 @@ pub(super) struct ClientsArgs {
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(super) read: Option<PathBuf>,
     /// The process of the node [default: the only one of root that listens on its --adminListen]
-    #[arg(long, value_name = "PID", conflicts_with_all = ["read", "address"])]
+    #[arg(long, value_name = "PID", conflicts_with = "read")]
     pub(super) pid: Option<u32>,
     /// A client port of the node, such as 10.0.0.1:6379; can be repeated [default: those in the node's flags; with --read, all]
     #[arg(long, value_name = "ADDR")]

@@ -35,9 +35,10 @@ pub(super) fn clients(args: &ClientsArgs) -> Result {
     }
     let Ports { servers, nodes } = match (&args.read, &args.address[..]) {
         (None, []) => find_node(args.pid)?,
-        (_, addresses) => {
-            Ports { servers: ports::expanded(addresses, args.read.is_none()).map_err(misused)?, ..Ports::default() }
+        (None, addresses) => {
+            ports::given(ports::expanded(addresses, true).map_err(misused)?, args.pid).map_err(failed)?
         }
+        (Some(_), addresses) => ports::in_capture(ports::expanded(addresses, false).map_err(misused)?),
     };
     let options = Options {
         wanted: args.key_or_pattern.clone(),

@@ -4,17 +4,24 @@ use std::{borrow::Cow, mem};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use httparse::Header;
+use memchr::memmem::find;
 use percent_encoding::percent_decode_str;
 
 use super::{
     call::{Expects, Protocol, Request, UNKNOWN},
     fields::{Fields, Form, Json, Path},
-    http::header,
+    scan::header,
     wanted::{DYNAMODB, S3, SQS, Wanted},
 };
 
 /// The command of other requests, such as health checks. Their paths can have tokens, so they get no key.
 pub(super) const OTHER_HTTP: &str = "HTTP";
+
+/// Any web application can have a field `Action`, so only these make a request one to SQS.
+const SQS_ACTIONS: &str = "AddPermission CancelMessageMoveTask ChangeMessageVisibility ChangeMessageVisibilityBatch CreateQueue \
+    DeleteMessage DeleteMessageBatch DeleteQueue GetQueueAttributes GetQueueUrl ListDeadLetterSourceQueues ListMessageMoveTasks \
+    ListQueueTags ListQueues PurgeQueue ReceiveMessage RemovePermission SendMessage SendMessageBatch SetQueueAttributes \
+    StartMessageMoveTask TagQueue UntagQueue";
 
 /// A request whose head has been read.
 #[derive(Debug)]
@@ -76,8 +83,9 @@ impl Operation {
             Body::Form(form)
         } else {
             found.request.command = s3.unwrap_or(OTHER_HTTP).into();
-            found.request.protocol = if is_signed(query, headers) { Protocol::Aws } else { Protocol::PlainHttp };
-            let name: Vec<u8> = percent_decode_str(path).collect();
+            found.request.protocol =
+                if is_signed_for_s3(query, headers) { Protocol::SignedS3 } else { Protocol::PlainHttp };
+            let name = object_name(path);
             if s3.is_some() && !name.is_empty() {
                 found.request.offer_key(&[S3.as_bytes(), &name].concat(), wanted);
             }
@@ -215,7 +223,10 @@ impl Fields for Reader<'_> {
 
     fn text(&mut self, path: &Path, text: &[u8]) {
         match self.field(path) {
-            Some(Field::Action) => self.found.request.command = operation_name(text),
+            Some(Field::Action) => {
+                let action = SQS_ACTIONS.split(' ').find(|action| action.as_bytes() == text);
+                self.found.request.command = action.unwrap_or(OTHER_HTTP).into();
+            }
             Some(Field::Queue) => self.found.container = queue(text),
             Some(Field::WaitTime) => self.found.is_short_poll = text == b"0",
             Some(Field::Table) => self.offer_table(text),
@@ -254,10 +265,26 @@ fn has_field(query: &str, name: &str) -> bool {
     query.split('&').any(|field| field.split('=').next() == Some(name))
 }
 
-fn is_signed(query: &str, headers: &[Header<'_>]) -> bool {
-    header(headers, "authorization").is_some_and(|value| value.starts_with(b"AWS"))
+/// A signature of version 4 names its service. Other services have any paths.
+fn is_signed_for_s3(query: &str, headers: &[Header<'_>]) -> bool {
+    let (authorization, decoded) = (header(headers, "authorization"), Cow::from(percent_decode_str(query)));
+    let has = |part: &[u8]| [authorization.unwrap_or_default(), &decoded].iter().any(|text| find(text, part).is_some());
+    let is_signed = authorization.is_some_and(|value| value.starts_with(b"AWS"))
         || header(headers, "x-amz-content-sha256").is_some()
-        || ["X-Amz-Signature", "AWSAccessKeyId"].iter().any(|name| has_field(query, name))
+        || ["X-Amz-Signature", "AWSAccessKeyId"].iter().any(|name| has_field(query, name));
+    is_signed && (has(b"/s3/aws4_request") || !has(b"/aws4_request"))
+}
+
+/// A client that encodes a signed URL once more, or joins its parts wrongly, has the signature in the path. That is cut off.
+fn object_name(path: &str) -> Vec<u8> {
+    let mut name: Vec<u8> = percent_decode_str(path).collect();
+    let begins_signature = |at: &usize| {
+        let rest = &name[at + 1..];
+        ["X-Amz-", "AWSAccessKeyId=", "Signature="].iter().any(|field| rest.starts_with(field.as_bytes()))
+    };
+    let end = memchr::memchr2_iter(b'?', b'&', &name).find(begins_signature).unwrap_or(name.len());
+    name.truncate(memchr::memchr(b'?', &name[..end]).filter(|_| end < name.len()).unwrap_or(end));
+    name
 }
 
 /// The name in S3's API. elastickv has the bucket in the path, never in the host name.

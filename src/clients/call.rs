@@ -28,9 +28,19 @@ pub(super) struct Request {
 pub(super) enum Protocol {
     #[default]
     Redis,
+    /// A Redis command as one line of words, which any text can look like. It has a key only if Redis has accepted it.
+    Inline,
+    /// DynamoDB or SQS.
     Aws,
+    SignedS3,
     /// Without any mark of AWS. Its path is a key only if the reply comes from S3.
     PlainHttp,
+}
+
+impl Protocol {
+    pub(super) fn is_http(self) -> bool {
+        !matches!(self, Self::Redis | Self::Inline)
+    }
 }
 
 /// How the reply to a request differs from the usual single one.
@@ -64,6 +74,17 @@ impl Request {
 pub(super) struct Reply {
     pub(super) bytes: u64,
     pub(super) kind: ReplyKind,
+    pub(super) is_of_s3: IsOfS3,
+}
+
+/// What the head of a reply tells of its server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum IsOfS3 {
+    #[default]
+    No,
+    /// Web servers send such replies, too.
+    Perhaps,
+    Yes,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -79,10 +100,8 @@ pub(super) enum ReplyKind {
     NoList,
     /// A list that begins like a message to a subscriber.
     LikeMessage,
-    /// With the headers that S3 sends.
-    OfS3 {
-        is_error: bool,
-    },
+    /// Its start is not in the capture.
+    Unseen,
 }
 
 /// The bytes are not in the protocol.

@@ -161,8 +161,10 @@ impl Arguments {
 
     fn name(&mut self, name: &[u8]) {
         let Some(Known { name, keys, blocks }) = known(name) else {
-            // Such as `JSON.GET`. Anything else may be data that a broken client has sent in the wrong place.
-            let is_word = (1..=MAX_NAME).contains(&name.len())
+            // Such as `JSON.GET`. Anything else may be data that a broken client has sent in the wrong place, and a word alone
+            // may be a password that somebody has pasted into redis-cli.
+            let is_word = self.count > 1
+                && (1..=MAX_NAME).contains(&name.len())
                 && name.iter().all(|byte| byte.is_ascii_alphabetic() || b"._".contains(byte))
                 && !(name.iter().any(u8::is_ascii_lowercase) && name.iter().any(u8::is_ascii_uppercase));
             self.request.command =

@@ -51,7 +51,10 @@ impl Connections {
         let ends = if side == Side::Client { (segment.from, segment.to) } else { (segment.to, segment.from) };
         let mut before = None;
         let connection = self.all.entry(ends).and_modify(|known| before = Some(known.memory()));
-        let connection = connection.or_insert_with(|| Box::new(Connection::new(ends)));
+        let connection = connection.or_insert_with(|| {
+            let have_like_ports = (ends.0.port() < FIRST_CLIENT_PORT) == (ends.1.port() < FIRST_CLIENT_PORT);
+            Box::new(Connection::new(ends, have_like_ports && !self.servers.contains(&ends.1)))
+        });
         if side == Side::Client && segment.control == Control::Syn && connection.syn != Some(segment.sequence) {
             connection.close(segment.time, ledger);
             **connection = Connection::opened(ends, segment.sequence);
@@ -158,13 +161,17 @@ impl Stream {
 }
 
 impl Connection {
-    fn new((client, server): Ends) -> Self {
-        let conversation = Conversation::joined(client.ip(), server);
+    fn new((client, server): Ends, may_be_reversed: bool) -> Self {
+        let conversation = Conversation::joined(client.ip(), server, may_be_reversed);
         Self { syn: None, streams: Default::default(), conversation, last: Duration::ZERO, is_closed: false }
     }
 
     fn opened((client, server): Ends, syn: u32) -> Self {
-        Self { syn: Some(syn), conversation: Conversation::opened(client.ip(), server), ..Self::new((client, server)) }
+        Self {
+            syn: Some(syn),
+            conversation: Conversation::opened(client.ip(), server),
+            ..Self::new((client, server), false)
+        }
     }
 
     fn memory(&self) -> usize {

@@ -3,6 +3,7 @@
 //! A capture begins in the middle of connections, and loses packets. Reading then goes on only where a request is likely to begin:
 //! with the client's first segment, or with one that follows a reply. Even that can be inside of a value that looks like requests.
 //! So such requests are *on trial*: they count once the server has answered exactly them, and are dropped if something else follows.
+//! Any text can look like an inline command, so one that is on trial never counts. Its reply only shows where the next one begins.
 
 use std::{
     collections::VecDeque,
@@ -12,7 +13,7 @@ use std::{
 };
 
 use super::{
-    call::{Expects, Invalid, Loss, Reply, ReplyKind, Request, Step},
+    call::{Expects, Invalid, Loss, Protocol, Reply, ReplyKind, Request, Step},
     commands::is_command,
     http,
     ledger::{Call, Ledger},
@@ -44,7 +45,7 @@ pub(super) fn begins_like_a_request(data: &[u8]) -> bool {
     let mut lines = data[..data.len().min(MAX_FIRST_LINE)].split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii_end);
     match lines.next() {
         Some([b'*', ..]) => lines.nth(1).is_some_and(is_command),
-        line => line.and_then(Requests::for_first_line).is_some(),
+        line => line.and_then(|line| Requests::for_first_line(line, true)).is_some(),
     }
 }
 
@@ -60,12 +61,18 @@ enum Requests {
 }
 
 impl Requests {
-    fn for_first_line(line: &[u8]) -> Option<Self> {
+    fn for_first_line(line: &[u8], is_on_trial: bool) -> Option<Self> {
         if http::is_request_line(line) {
             return Some(Self::Http(http::Requests::default()));
         }
         let name = line.split(u8::is_ascii_whitespace).next()?;
-        (line.starts_with(b"*") || is_command(name)).then(|| Self::Redis(redis::Requests::default()))
+        let is_list = line.starts_with(b"*");
+        let lines = match (is_on_trial, is_list) {
+            (false, _) => redis::Lines::Any,
+            (true, false) => redis::Lines::Commands,
+            (true, true) => redis::Lines::Empty,
+        };
+        (is_list || is_command(name)).then(|| Self::Redis(redis::Requests::new(lines)))
     }
 
     fn next(&mut self, input: &mut &[u8], is_strict: bool, wanted: Option<&Wanted>) -> Step<Request> {
@@ -92,6 +99,15 @@ enum Replies {
     Http(http::Replies),
 }
 
+/// What speaks against the requests on trial.
+#[derive(Clone, Copy, Debug, Default)]
+struct Doubts {
+    /// The server has sent something that is no reply to them. From then on, only replies can end a trial well.
+    has_wrong_reply: bool,
+    /// Only its bytes have told which end is the client, and a list in a reply can look like a request.
+    may_be_reversed: bool,
+}
+
 pub(super) struct Conversation {
     client: IpAddr,
     server: SocketAddr,
@@ -103,6 +119,7 @@ pub(super) struct Conversation {
     queued: Vec<Call>,
     /// The calls on trial that are over. `None` if it is certain where requests begin.
     trial: Option<Vec<Call>>,
+    doubts: Doubts,
     /// The memory of the keys in all these calls.
     key_bytes: usize,
     /// Whether the server has sent something since the client did.
@@ -114,8 +131,8 @@ pub(super) struct Conversation {
 }
 
 impl Conversation {
-    /// For a connection that was open before.
-    pub(super) fn joined(client: IpAddr, server: SocketAddr) -> Self {
+    /// For a connection that was open before. `may_be_reversed`: it is only a guess which end is the client.
+    pub(super) fn joined(client: IpAddr, server: SocketAddr, may_be_reversed: bool) -> Self {
         Self {
             client,
             server,
@@ -124,6 +141,7 @@ impl Conversation {
             waiting: VecDeque::new(),
             queued: Vec::new(),
             trial: None,
+            doubts: Doubts { may_be_reversed, ..Doubts::default() },
             key_bytes: 0,
             is_clients_turn: true,
             sees_server: false,
@@ -133,7 +151,7 @@ impl Conversation {
 
     /// For a connection that is seen from its start.
     pub(super) fn opened(client: IpAddr, server: SocketAddr) -> Self {
-        Self { requests: Requests::Undecided(Vec::new()), ..Self::joined(client, server) }
+        Self { requests: Requests::Undecided(Vec::new()), ..Self::joined(client, server, false) }
     }
 
     pub(super) fn memory(&self) -> usize {
@@ -171,7 +189,14 @@ impl Conversation {
     pub(super) fn read(&mut self, side: Side, data: &[u8], time: Duration, ledger: &mut Ledger) {
         if side == Side::Server {
             self.is_clients_turn = true;
-            if self.read_replies(data, time, ledger).is_err() {
+            let may_be_request = self.doubts.may_be_reversed && begins_like_a_request(data);
+            if may_be_request || self.read_replies(data, time, ledger).is_err() {
+                self.doubts.has_wrong_reply = true;
+                // A Redis client can have sent its requests while the server was inside of an earlier reply, so they can still pass.
+                if self.trial.is_some() && (may_be_request || matches!(self.requests, Requests::Http(_))) {
+                    self.drop_trial(ledger);
+                    self.requests = Requests::Lost;
+                }
                 self.lose_replies(ledger);
             }
             return;
@@ -222,9 +247,7 @@ impl Conversation {
             self.answer(reply, time, ledger);
         }
         // A node that hangs answers nothing, and this must not hide its clients.
-        if self.requests.is_between() {
-            self.pass_trial(ledger);
-        }
+        self.pass_without_replies(ledger);
         self.begin_unfinished(time, ledger);
         self.drop_trial(ledger);
         let until = self.sees_server.then(|| self.left.unwrap_or(time));
@@ -249,12 +272,13 @@ impl Conversation {
             return Ok(&[]);
         }
         let line = mem::take(line);
-        self.requests = match Requests::for_first_line(line.trim_ascii_end()).filter(|_| may_be_request) {
-            Some(reader) => reader,
-            // Somebody at a terminal can begin with a typo. HTTP/2, which Raft uses, begins with `PRI`.
-            None if self.trial.is_some() || may_be_request && !line.starts_with(b"PRI ") => return Err(Invalid),
-            None => Requests::Foreign,
-        };
+        self.requests =
+            match Requests::for_first_line(line.trim_ascii_end(), self.trial.is_some()).filter(|_| may_be_request) {
+                Some(reader) => reader,
+                // Somebody at a terminal can begin with a typo. HTTP/2, which Raft uses, begins with `PRI`.
+                None if self.trial.is_some() || may_be_request && !line.starts_with(b"PRI ") => return Err(Invalid),
+                None => Requests::Foreign,
+            };
         self.read_requests(&line, time, ledger)?;
         Ok(&data[length..])
     }
@@ -324,9 +348,7 @@ impl Conversation {
     /// Gives up the replies to all requests so far.
     fn lose_replies(&mut self, ledger: &mut Ledger) {
         self.replies = Replies::Lost;
-        if self.requests.is_between() {
-            self.pass_trial(ledger);
-        }
+        self.pass_without_replies(ledger);
         for call in mem::take(&mut self.queued).into_iter().chain(mem::take(&mut self.waiting)) {
             self.finish(call, ledger);
         }
@@ -358,6 +380,7 @@ impl Conversation {
             self.drop_trial(ledger);
             self.requests = Requests::Lost;
         } else if is_answered || self.trial.as_ref().is_some_and(|over| over.len() >= CONVINCING) {
+            self.doubts.has_wrong_reply &= self.doubts.may_be_reversed;
             self.pass_trial(ledger);
         }
     }
@@ -394,7 +417,19 @@ impl Conversation {
         let Some(over) = self.trial.take() else { return };
         self.waiting.iter_mut().chain(&mut self.queued).for_each(|call| call.is_on_trial = false);
         for call in over {
-            self.finish(call, ledger);
+            if call.request.protocol == Protocol::Inline {
+                self.forget(&call, ledger);
+            } else {
+                self.finish(call, ledger);
+            }
+        }
+    }
+
+    /// Without replies, requests pass if they end where the client has stopped, and nothing speaks against them.
+    fn pass_without_replies(&mut self, ledger: &mut Ledger) {
+        let is_text = matches!(&self.requests, Requests::Redis(reader) if reader.has_begun_in_text());
+        if self.requests.is_between() && !is_text && !self.doubts.has_wrong_reply {
+            self.pass_trial(ledger);
         }
     }
 
@@ -405,8 +440,12 @@ impl Conversation {
             dropped.push(call);
         }
         for call in dropped {
-            self.key_bytes -= call.request.memory();
-            ledger.forget(&call);
+            self.forget(&call, ledger);
         }
+    }
+
+    fn forget(&mut self, call: &Call, ledger: &mut Ledger) {
+        self.key_bytes -= call.request.memory();
+        ledger.forget(call);
     }
 }

@@ -4,8 +4,8 @@ use std::mem;
 
 use super::{
     aws::Operation,
-    call::{Invalid, Loss, Reply, ReplyKind, Request, Step},
-    scan,
+    call::{Invalid, IsOfS3, Loss, MAX_KEY, Reply, ReplyKind, Request, Step},
+    scan::{self, header},
     wanted::Wanted,
 };
 
@@ -18,16 +18,30 @@ const MAX_CHUNK_LINE: usize = 16;
 
 const METHODS: [&str; 7] = ["GET", "PUT", "POST", "HEAD", "DELETE", "OPTIONS", "PATCH"];
 
-/// Whether this is the first line of a request, without its end.
+/// How each reply begins.
+const VERSION: &[u8] = b"HTTP/1.";
+
+/// Whether this line is meant as the first one of a request. `GET` is a command of Redis, too, so this also holds for a line that
+/// we can't read: of another version, or so long that we have not kept its end.
 pub(super) fn is_request_line(line: &[u8]) -> bool {
-    let method = line.split(|byte| *byte == b' ').next().unwrap_or_default();
-    METHODS.iter().any(|known| known.as_bytes() == method)
-        && (line.ends_with(b" HTTP/1.1") || line.ends_with(b" HTTP/1.0"))
+    let mut words = line.split(u8::is_ascii_whitespace);
+    let is_version = |word: &[u8]| word.get(..5).is_some_and(|start| start.eq_ignore_ascii_case(b"HTTP/"));
+    words.next().is_some_and(|method| METHODS.iter().any(|known| known.as_bytes() == method))
+        && (line.len() > MAX_KEY || words.skip(1).any(is_version))
 }
 
-/// The value of the last header with this name.
-pub(super) fn header<'a>(headers: &[httparse::Header<'a>], name: &str) -> Option<&'a [u8]> {
-    headers.iter().rfind(|header| header.name.eq_ignore_ascii_case(name)).map(|header| header.value)
+/// elastickv sends no header of S3's own. But its entity tag is the MD5 of the object, and unlike web servers it has no `Server`.
+fn is_of_s3(status: u16, headers: &[httparse::Header<'_>]) -> IsOfS3 {
+    let tag = header(headers, "etag");
+    let is_md5 = |tag: &[u8]| matches!(tag.split_at_checked(33), Some(([b'"', digits @ ..], [b'"' | b'-', ..])) if digits.iter().all(u8::is_ascii_hexdigit));
+    let is_xml = header(headers, "content-type").is_some_and(|kind| kind.starts_with(b"application/xml"));
+    if header(headers, "x-amz-request-id").is_some() || tag.is_some_and(is_md5) && header(headers, "server").is_none() {
+        IsOfS3::Yes
+    } else if is_xml || status == 204 || tag.is_some() {
+        IsOfS3::Perhaps
+    } else {
+        IsOfS3::No
+    }
 }
 
 /// Finds the ends of the messages in one direction.
@@ -206,7 +220,8 @@ impl Requests {
 #[derive(Debug, Default)]
 pub(super) struct Replies {
     framing: Framing,
-    kind: ReplyKind,
+    /// Without its size.
+    reply: Reply,
 }
 
 impl Replies {
@@ -219,6 +234,10 @@ impl Replies {
         while !input.is_empty() {
             if let Some(Part::Head(head)) = self.framing.advance(input)? {
                 self.begin(&head, is_head_only)?;
+            }
+            // A reply in another protocol may never have the empty line that ends a head.
+            if self.framing.state == State::Head && self.framing.text.iter().zip(VERSION).any(|(a, b)| a != b) {
+                return Err(Invalid);
             }
             if let Some(reply) = self.end() {
                 return Ok(Some(reply));
@@ -233,15 +252,13 @@ impl Replies {
         }
         // If the snap length has cut the head, its first line still tells an error.
         let has_failed = matches!(self.framing.text.get(..10), Some([b'H', .., b' ', b'4' | b'5']));
-        Loss::Lost(Some(Reply {
-            bytes: self.framing.bytes,
-            kind: if has_failed { ReplyKind::Error } else { self.kind },
-        }))
+        let kind = if has_failed { ReplyKind::Error } else { self.reply.kind };
+        Loss::Lost(Some(Reply { bytes: self.framing.bytes, kind, ..self.reply }))
     }
 
     /// The reply whose body is not complete, or ends with the connection.
     pub(super) fn unfinished(&self) -> Option<Reply> {
-        (self.framing.state != State::Head).then_some(Reply { bytes: self.framing.bytes, kind: self.kind })
+        (self.framing.state != State::Head).then_some(Reply { bytes: self.framing.bytes, ..self.reply })
     }
 
     fn begin(&mut self, head: &[u8], is_head_only: bool) -> Result<(), Invalid> {
@@ -249,14 +266,8 @@ impl Replies {
         let mut reply = httparse::Response::new(&mut headers);
         let is_complete = reply.parse(head).is_ok_and(|status| status.is_complete());
         let status = reply.code.filter(|_| is_complete).ok_or(Invalid)?;
-        let is_xml = header(reply.headers, "content-type").is_some_and(|kind| kind.starts_with(b"application/xml"));
-        self.kind = match status >= 400 {
-            is_error if is_xml || status == 204 || header(reply.headers, "etag").is_some() => {
-                ReplyKind::OfS3 { is_error }
-            }
-            true => ReplyKind::Error,
-            false => ReplyKind::Data,
-        };
+        self.reply.kind = if status >= 400 { ReplyKind::Error } else { ReplyKind::Data };
+        self.reply.is_of_s3 = is_of_s3(status, reply.headers);
         match status {
             ..200 => {}
             _ if is_head_only || [204, 304].contains(&status) => self.framing.leave(0),
@@ -266,6 +277,6 @@ impl Replies {
     }
 
     fn end(&mut self) -> Option<Reply> {
-        Some(Reply { bytes: self.framing.end()?, kind: mem::take(&mut self.kind) })
+        Some(Reply { bytes: self.framing.end()?, ..mem::take(&mut self.reply) })
     }
 }

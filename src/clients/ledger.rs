@@ -15,7 +15,7 @@ use smallvec::SmallVec;
 use super::{
     Options, Report, Unread,
     aws::OTHER_HTTP,
-    call::{Expects, Protocol, Reply, ReplyKind, Request},
+    call::{Expects, IsOfS3, Protocol, Reply, ReplyKind, Request},
     commands::is_command,
     report::Counts,
     tally::{Entry, Key, Tally},
@@ -65,8 +65,8 @@ impl Call {
     pub(super) fn take_result(&mut self, exec: &mut Self, part: Option<Reply>) {
         let (Some(own), Some(whole)) = (&mut self.reply, &mut exec.reply) else { return };
         let has_failed = matches!(whole.kind, ReplyKind::Error | ReplyKind::NoList);
-        let part =
-            part.unwrap_or(Reply { bytes: 0, kind: if has_failed { ReplyKind::Error } else { ReplyKind::Data } });
+        let kind = if has_failed { ReplyKind::Error } else { ReplyKind::Data };
+        let part = part.unwrap_or(Reply { kind, ..Reply::default() });
         *own = Reply { bytes: own.bytes + part.bytes, ..part };
         whole.bytes = whole.bytes.saturating_sub(part.bytes);
         (self.began, self.ended) = (exec.began, exec.ended);
@@ -84,7 +84,7 @@ impl Call {
             reply_bytes: self.reply.map_or(0, |reply| reply.bytes),
             wait_seconds: wait.as_secs_f64(),
             blocked_seconds: blocked.as_secs_f64(),
-            errors: matches!(kind, Some(ReplyKind::Error | ReplyKind::OfS3 { is_error: true })).into(),
+            errors: (kind == Some(ReplyKind::Error)).into(),
             unanswered: kind.is_none().into(),
         }
     }
@@ -104,6 +104,8 @@ pub(super) struct Ledger {
     nodes: BTreeSet<IpAddr>,
     /// The addresses that have sent HTTP requests for others.
     forwarders: BTreeSet<IpAddr>,
+    /// The ports that were given, and those that have shown that they serve S3.
+    s3_servers: BTreeSet<SocketAddr>,
     owed: HashMap<u64, SmallVec<[Owed; 1]>>,
     hasher: RandomState,
     tally: Tally,
@@ -114,10 +116,11 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
-    pub(super) fn new(wanted: Option<Wanted>, nodes: BTreeSet<IpAddr>) -> Self {
+    pub(super) fn new(options: &Options) -> Self {
         Self {
-            wanted,
-            nodes,
+            wanted: options.wanted.as_deref().map(Wanted::new),
+            nodes: options.nodes.keys().copied().collect(),
+            s3_servers: options.servers.iter().copied().collect(),
             forwarders: BTreeSet::new(),
             owed: HashMap::new(),
             hasher: RandomState::new(),
@@ -150,7 +153,7 @@ impl Ledger {
         request.forwarded_for =
             request.forwarded_for.map(|client| client.to_canonical()).filter(|_| is_node || !peer.is_loopback());
         // HTTP tells whose request it is.
-        let is_http = request.protocol != Protocol::Redis;
+        let is_http = request.protocol.is_http();
         let hash = |client: IpAddr| {
             let subject = request.key.as_deref().unwrap_or(request.command.as_bytes());
             self.hasher.hash_one((subject, is_http.then_some(client)))
@@ -201,18 +204,30 @@ impl Ledger {
         if request.forwarded_for.is_some() && self.forwarders.len() < MAX_NODES {
             self.forwarders.insert(peer);
         }
-        if debt.is_none() {
-            return;
-        }
-        if request.protocol == Protocol::PlainHttp && !matches!(reply, Some(Reply { kind: ReplyKind::OfS3 { .. }, .. }))
-        {
-            (request.command, request.key) = (OTHER_HTTP.into(), None);
-        }
+        let Some((_, server)) = debt else { return };
+        self.hide_doubtful_key(&mut request, reply, server);
         self.requests += 1;
         if self.wanted.as_ref().is_none_or(|wanted| request.key.as_ref().is_some_and(|key| wanted.matches(key))) {
             let (key, client) = (request.key.map_or(Key::None, Key::Exact), request.forwarded_for.unwrap_or(peer));
             let via = request.forwarded_for.map(|_| peer);
             self.tally.add(Entry { key, client: Some(client), command: request.command }, counts, via);
+        }
+    }
+
+    /// Plain text and plain HTTP are everywhere. So a part of them is a key only if the server shows that it is one.
+    fn hide_doubtful_key(&mut self, request: &mut Request, reply: Option<Reply>, server: SocketAddr) {
+        let is_of_s3 = reply.map_or(IsOfS3::No, |reply| reply.is_of_s3);
+        if (request.protocol == Protocol::SignedS3 || is_of_s3 == IsOfS3::Yes) && self.s3_servers.len() < MAX_NODES {
+            self.s3_servers.insert(server);
+        }
+        match request.protocol {
+            Protocol::PlainHttp if is_of_s3 == IsOfS3::No || !self.s3_servers.contains(&server) => {
+                (request.command, request.key) = (OTHER_HTTP.into(), None);
+            }
+            Protocol::Inline if reply.is_none_or(|it| matches!(it.kind, ReplyKind::Error | ReplyKind::Unseen)) => {
+                request.key = None;
+            }
+            _ => {}
         }
     }
 

@@ -35,7 +35,6 @@ use connections::Connections;
 use ledger::Ledger;
 pub(crate) use packets::NoCapture;
 pub(crate) use report::{Report, Row, Sort, Unread};
-use wanted::Wanted;
 
 /// What to look for in a capture.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -55,7 +54,7 @@ pub(crate) struct Options {
 
 /// Reads a capture in the format pcap or pcapng to its end.
 pub(crate) fn count(capture: impl Read, options: &Options) -> Result<Report, NoCapture> {
-    let mut ledger = Ledger::new(options.wanted.as_deref().map(Wanted::new), options.nodes.keys().copied().collect());
+    let mut ledger = Ledger::new(options);
     let mut connections = Connections::new(&options.servers);
     let mut times: Option<(Duration, Duration)> = None;
     let unread = packets::read(capture, |segment| {

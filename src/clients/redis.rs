@@ -3,9 +3,9 @@
 use std::mem;
 
 use super::{
-    call::{Invalid, Loss, MAX_KEY, Reply, ReplyKind, Request, Step, UNKNOWN},
+    call::{Invalid, Loss, MAX_KEY, Protocol, Reply, ReplyKind, Request, Step, UNKNOWN},
     commands::{Arguments, is_command},
-    scan,
+    http, scan,
     wanted::Wanted,
 };
 
@@ -15,8 +15,24 @@ const MAX_LINE: usize = 16;
 /// So much is kept of a command that is written as one line.
 const MAX_INLINE: usize = MAX_KEY + 64;
 
+/// The first byte of each element of a reply is one of these.
+const MARKERS: &[u8] = b"+-:$*_,#(=!~>%";
+
+/// Which lines may stand between requests.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Lines {
+    /// The connection is seen from its start.
+    #[default]
+    Any,
+    /// Reading has begun with an inline command, perhaps inside of a text.
+    Commands,
+    /// Reading has begun with a list. Clients don't change between the two forms, so text means that this was inside of a value.
+    Empty,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Requests {
+    lines: Lines,
     state: State,
     /// The line or the argument so far.
     text: Vec<u8>,
@@ -36,6 +52,14 @@ enum State {
 }
 
 impl Requests {
+    pub(super) fn new(lines: Lines) -> Self {
+        Self { lines, ..Self::default() }
+    }
+
+    pub(super) fn has_begun_in_text(&self) -> bool {
+        self.lines == Lines::Commands
+    }
+
     pub(super) fn is_between(&self) -> bool {
         self.state == State::Between
     }
@@ -44,8 +68,8 @@ impl Requests {
         self.text.capacity() + self.arguments.request.memory()
     }
 
-    /// Reads up to the end of the next request. If `is_strict`, lines that are no known command are invalid, also empty ones: a
-    /// value that only looks like requests ends with one.
+    /// Reads up to the end of the next request. If `is_strict`, an empty line is invalid, because a value that only looks like
+    /// requests ends with one. So is a list after text.
     pub(super) fn next(&mut self, input: &mut &[u8], is_strict: bool, wanted: Option<&Wanted>) -> Step<Request> {
         while !input.is_empty() {
             let before = input.len();
@@ -85,6 +109,9 @@ impl Requests {
             State::Between => {
                 self.text.clear();
                 self.state = if input.starts_with(b"*") { State::Count } else { State::Inline };
+                if is_strict && self.state == State::Count && self.has_begun_in_text() {
+                    return Err(Invalid);
+                }
             }
             State::Inline if scan::line(input, &mut self.text, MAX_INLINE) => {
                 return self.end_inline(is_strict, wanted);
@@ -122,20 +149,26 @@ impl Requests {
     }
 
     fn end_inline(&mut self, is_strict: bool, wanted: Option<&Wanted>) -> Result<bool, Invalid> {
-        let words = words(&mem::take(&mut self.text));
+        let line = mem::take(&mut self.text);
+        let words = words(&line);
         self.state = State::Between;
-        if words.first().is_some_and(|name| is_command(name)) {
+        let Some(name) = words.first() else { return if is_strict { Err(Invalid) } else { Ok(false) } };
+        if self.lines == Lines::Empty || http::is_request_line(&line) {
+            return Err(Invalid);
+        }
+        if is_command(name) {
             self.arguments = Arguments::new(words.len().try_into().map_err(|_| Invalid)?);
             for word in &words {
                 self.arguments.push(&word[..word.len().min(self.arguments.needed())], wanted);
             }
-        } else if is_strict {
-            return Err(Invalid);
-        } else if !words.is_empty() {
+        } else if self.lines == Lines::Any {
             // Somebody may have pasted a password.
             self.arguments.request.command = UNKNOWN.into();
+        } else {
+            return Err(Invalid);
         }
-        Ok(!words.is_empty())
+        self.arguments.request.protocol = Protocol::Inline;
+        Ok(true)
     }
 }
 
@@ -205,7 +238,8 @@ impl Replies {
 
     pub(super) fn lose(&mut self, lost: u64) -> Loss<Reply> {
         if lost > self.value_left {
-            return Loss::Lost(Some(Reply { bytes: self.reply.bytes + lost, ..self.reply }));
+            let kind = if self.elements_left == 0 || self.lines == 0 { ReplyKind::Unseen } else { self.reply.kind };
+            return Loss::Lost(Some(Reply { bytes: self.reply.bytes + lost, kind, ..self.reply }));
         }
         self.value_left -= lost;
         self.end_value();
@@ -243,6 +277,10 @@ impl Replies {
     }
 
     fn read_line(&mut self, input: &mut &[u8], parts: usize) -> Result<(), Invalid> {
+        // A reply in another protocol may never end its line.
+        if self.text.is_empty() && input.first().is_some_and(|first| !MARKERS.contains(first)) {
+            return Err(Invalid);
+        }
         if self.text.is_empty() && self.outer_left == self.elements_left {
             self.outer_left -= 1;
             self.parts.extend((self.parts.len() < parts).then(Reply::default));

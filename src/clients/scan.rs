@@ -1,4 +1,4 @@
-//! Lines and values that arrive in pieces.
+//! Lines and values that arrive in pieces, and what is in them.
 
 use super::call::Invalid;
 
@@ -30,6 +30,11 @@ pub(super) fn take_value<'a>(input: &mut &'a [u8], left: &mut u64) -> Result<&'a
     let taken = take(input, left);
     let (value, end) = taken.split_at(of_value.min(taken.len()));
     if expected.starts_with(end) { Ok(value) } else { Err(Invalid) }
+}
+
+/// The value of the last header with this name.
+pub(super) fn header<'a>(headers: &[httparse::Header<'a>], name: &str) -> Option<&'a [u8]> {
+    headers.iter().rfind(|header| header.name.eq_ignore_ascii_case(name)).map(|header| header.value)
 }
 
 /// A decimal number without a sign. It has 32 bits, so that sums of such numbers don't overflow.

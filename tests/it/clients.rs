@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::clients_oracle::{ACK, Connection, Packet, pcap, plain_pcap};
 
 const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}";
+const MD5: &str = "\"0123456789abcdef0123456789abcdef\"";
 
 /// Connections, and their packets so far. Each request takes 10 ms until the next packet.
 #[derive(Default)]
@@ -104,6 +105,7 @@ fn only_the_key_positions_of_known_commands_are_shown() {
         (redis("ACL SETUSER secret"), "ACL null"),
         (redis("json.get secret"), "JSON.GET null"),
         (redis("Secret1 secret"), "unknown null"),
+        (redis("secret"), "unknown null"),
         ("get /a\r\n".into(), "GET /a"),
         ("EVAL \"return 1 secret\" 0\r\n".into(), "EVAL null"),
         ("SET 'a b' secret\n".into(), "SET a b"),
@@ -142,7 +144,12 @@ fn operations_of_dynamodb_s3_and_sqs_have_their_names_and_keys() {
         ("GET /media/a%20b+c.png?X-Amz-Signature=secret HTTP/1.1\r\n\r\n".into(), "GetObject s3://media/a b+c.png"),
         (s3("PUT http://user:secret@n1/media/a?uploadId=secret"), "UploadPart s3://media/a"),
         (s3("GET /media?list-type=2&prefix=secret"), "ListObjectsV2 s3://media"),
+        (s3("GET /media/a%3Fv=secret%26X-Amz-Signature=secret"), "GetObject s3://media/a"),
+        (s3("GET /media/a&Signature=secret"), "GetObject s3://media/a"),
+        (s3("GET /media/why%3F&how"), "GetObject s3://media/why?&how"),
         ("GET /reset/secret HTTP/1.1\r\n\r\n".into(), "HTTP null"),
+        ("GET /reset/secret?Action=Secret HTTP/1.1\r\n\r\n".into(), "HTTP null"),
+        (s3("GET /reset/secret?X-Amz-Credential=a%2Fexecute-api%2Faws4_request"), "HTTP null"),
     ] {
         assert_eq!(Traffic::new().call(0, &request, OK).rows(), [format!("{expected} 1")], "{expected}");
     }
@@ -153,7 +160,8 @@ fn interim_early_and_empty_replies_of_http_belong_to_their_requests() {
     let put =
         |name| format!("PUT /b/{name}?X-Amz-Signature= HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 3\r\n\r\n");
     let mut traffic = Traffic::new();
-    traffic.call(0, "HEAD /b/head HTTP/1.1\r\n\r\n", "HTTP/1.1 200 OK\r\nETag: 1\r\nContent-Length: 900\r\n\r\n");
+    let head = format!("HTTP/1.1 200 OK\r\nETag: {MD5}\r\nContent-Length: 900\r\n\r\n");
+    traffic.call(0, "HEAD /b/head HTTP/1.1\r\n\r\n", &head);
     traffic.call(0, put("taken"), "HTTP/1.1 100 Continue\r\n\r\n").call(0, "abc", OK);
     traffic.call(0, put("refused"), "HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n");
     let shown = rows(&traffic.result(None), &["key", "errors", "unanswered"]);
@@ -211,6 +219,101 @@ fn what_looks_like_a_request_inside_of_a_value_is_none() {
     traffic.call(0, arguments(&[b"SET", b"real", ghost.repeat(500).as_bytes()]), "+OK\r\n");
     traffic.packets.remove(4);
     assert_eq!(traffic.rows(), ["SET real 1"]);
+}
+
+#[test]
+fn http_that_cannot_be_read_is_no_redis_command() {
+    let long = format!("GET /b/a?secret={} HTTP/1.1", "s".repeat(40_000));
+    let lines =
+        ["GET /b/a?secret HTTP/2", "GET /b/a?secret http/1.1", "GET /b/a?secret\tHTTP/1.1", "GET /b/a?secret", &long];
+    for (line, reply) in lines.iter().flat_map(|line| [OK, "-ERR\r\n", ""].map(|reply| (line, reply))) {
+        for mut traffic in [Traffic::new(), Traffic::joined()] {
+            let rows = traffic.call(0, format!("{line}\r\n\r\n"), reply).rows();
+            assert!(!rows.concat().contains("secret"), "{line:.40} {reply}: {rows:?}");
+        }
+    }
+    let mut traffic = Traffic::new();
+    traffic.call(0, redis("GET a"), ":1\r\n").call(0, "GET /b/a?secret HTTP/1.1\r\n\r\n", ":1\r\n");
+    assert_eq!(traffic.rows(), ["GET a 1"]);
+    let signed = format!("GET /b/a?X-Amz-Signature={} HTTP/1.1\r\n\r\n", "s".repeat(20_000));
+    assert_eq!(Traffic::new().call(0, signed, OK).rows(), ["GetObject s3://b/a 1"]);
+}
+
+#[test]
+fn an_inline_command_has_a_key_only_if_redis_has_accepted_it() {
+    for reply in ["-ERR unbalanced quotes\r\n", "STORED\r\n", ""] {
+        assert_eq!(Traffic::new().call(0, "set \"a secret\r\n", reply).rows(), ["SET null 1"], "{reply}");
+    }
+    let mut traffic = Traffic::new();
+    traffic.call(0, "get a\r\n", ":1\r\n").call(0, "get secret\r\n", "END\r\n").call(0, "get b\r\n", ":1\r\n");
+    traffic.packets.remove(5);
+    assert_eq!(traffic.rows(), ["GET a 1", "GET b 1", "GET null 1"]);
+}
+
+#[test]
+fn a_reply_in_another_protocol_shows_that_the_requests_were_inside_of_a_value() {
+    let (of_redis, of_http) = (redis("SET secret 1"), dynamodb("Scan", r#"{"TableName":"secret"}"#));
+    for (rest, reply) in [(&of_redis, OK), (&of_redis, "\0\0\0\u{7}"), (&of_http, "+OK\r\n")] {
+        assert_eq!(Traffic::joined().call(0, rest, reply).rows(), [""; 0], "{rest}");
+    }
+    let mut traffic = Traffic::joined();
+    assert_eq!(traffic.call(0, of_http, "+OK\r\n").call(0, redis("GET real"), ":1\r\n").rows(), ["GET real 1"]);
+    // The capture begins inside of a reply to a client that does not wait for it.
+    let mut traffic = Traffic::joined();
+    traffic.call(0, redis("GET a"), "the rest of a value\r\n:1\r\n").call(0, redis("GET a"), ":1\r\n");
+    assert_eq!(traffic.rows(), ["GET a 2"]);
+}
+
+#[test]
+fn plain_text_inside_of_a_value_is_no_command() {
+    let list = redis("PING");
+    for rest in ["set secret b\r\n".into(), "del secret\nset secret b\r\n".into(), format!("{list}set secret b\r\n")] {
+        for reply in ["+OK\r\n", ":1\r\n:1\r\n", ""] {
+            assert_eq!(Traffic::joined().call(0, &rest, reply).rows(), [""; 0], "{rest} {reply}");
+        }
+        let mut traffic = Traffic::joined();
+        traffic.call(0, &rest, "+OK\r\n").call(0, redis("GET real"), ":1\r\n").call(0, redis("INCR last"), "-ERR\r\n");
+        let shown = rows(&traffic.result(None), &["key", "errors"]);
+        assert!(shown.contains(&"last 1".into()) && !shown.concat().contains("secret"), "{rest}: {shown:?}");
+    }
+    // The first reply shows where the commands of such a client begin.
+    let mut traffic = Traffic::joined();
+    for _ in 0..3 {
+        traffic.call(0, "get a\r\n", ":1\r\n");
+    }
+    assert_eq!(traffic.rows(), ["GET a 2"]);
+}
+
+#[test]
+fn a_list_in_a_reply_is_no_request_if_the_ports_do_not_tell_who_the_server_is() {
+    let mut traffic = Traffic::default();
+    traffic.connect("10.0.0.5", "10.0.0.1:49000");
+    traffic.packets.clear();
+    traffic.say(0, 1, redis("type secret")).call(0, redis("HGETALL user"), &redis("type secret"));
+    assert_eq!(traffic.rows(), [""; 0]);
+}
+
+#[test]
+fn the_path_of_an_unsigned_request_is_shown_only_if_its_server_is_s3() {
+    let reply = |head: &str| format!("HTTP/1.1 {head}\r\nContent-Length: 0\r\n\r\n");
+    let of_web_servers = [
+        "200 OK\r\nETag: \"5f3a-2c\"".into(),
+        format!("200 OK\r\nETag: W/{MD5}"),
+        format!("200 OK\r\nETag: {MD5}\r\nServer: web"),
+        "204 No Content".into(),
+        "404 Not Found\r\nContent-Type: application/xml".into(),
+    ];
+    for head in of_web_servers {
+        assert_eq!(Traffic::new().call(0, "GET /reset/secret HTTP/1.1\r\n\r\n", &reply(&head)).rows(), ["HTTP null 1"]);
+    }
+    for head in [format!("200 OK\r\nETag: {MD5}"), "200 OK\r\nx-amz-request-id: 1".into()] {
+        let mut traffic = Traffic::new();
+        let web = traffic.connect("10.0.0.5", "10.0.0.1:80");
+        traffic.call(0, "GET /b/a HTTP/1.1\r\n\r\n", &reply(&head));
+        traffic.call(0, "DELETE /b/a HTTP/1.1\r\n\r\n", &reply("204 No Content"));
+        traffic.call(web, "DELETE /token/secret HTTP/1.1\r\n\r\n", &reply("204 No Content"));
+        assert_eq!(traffic.rows(), ["DeleteObject s3://b/a 1", "GetObject s3://b/a 1", "HTTP null 1"]);
+    }
 }
 
 fn ten_calls(mut traffic: Traffic) -> Traffic {

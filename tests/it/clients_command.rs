@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    io::Read,
     os::unix::fs::PermissionsExt,
     process::{Command, Stdio},
 };
@@ -116,6 +117,22 @@ fn tcpdump_watches_only_the_client_ports_and_its_losses_are_told() {
         String::from_utf8(host.read("arguments")).unwrap(),
         format!("-i any -p -n -B 32768 -Z root -w - {filter}\n")
     );
+}
+
+#[test]
+fn followers_are_marked_also_if_the_ports_are_named() {
+    let host = Host::new().with_tcpdump(LISTENS);
+    let node_of_first_row = |arguments: &str| {
+        let (_, said) = host.run(&format!("--address 10.0.0.1:6379 --format json {arguments}"));
+        serde_json::from_str::<Value>(&said).expect(&said)["rows"][0]["node"].clone()
+    };
+    let flags = ["-c", "echo; read -r _", "--raftId=n1", "--raftBootstrapMembers=n1=10.0.0.1:50051,n5=10.0.0.5:50051"];
+    let mut node = Command::new("sh").args(flags).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    node.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+    assert_eq!(node_of_first_row(&format!("--for 500ms --pid {}", node.id())), "n5");
+    node.wait().unwrap();
+    assert_eq!(node_of_first_row("--read capture --address 10.0.0.5:6379"), "10.0.0.5");
+    assert_eq!(node_of_first_row("--read capture"), Value::Null);
 }
 
 #[test]

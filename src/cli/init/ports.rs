@@ -18,7 +18,7 @@ use super::{
 /// How long the names of nodes may take to be looked up. They only add a hint to the result.
 const LOOKUP_TIME: Duration = Duration::from_secs(1);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(in crate::cli) struct Ports {
     pub(in crate::cli) servers: Vec<SocketAddr>,
     /// The other nodes, with their ids if the flags have them.
@@ -34,13 +34,41 @@ pub(in crate::cli) fn of_node(pid: Option<u32>) -> Result<Ports, String> {
     of_flags(&node.flags).map_err(|why| format!("process {} {why}. {instead}", node.pid))
 }
 
+/// The ports that the user has named. The other nodes are in the flags of the process with this number, or of the node that has one
+/// of these ports. A node in a container with a network of its own is found only by its number.
+pub(in crate::cli) fn given(servers: Vec<SocketAddr>, pid: Option<u32>) -> Result<Ports, String> {
+    let has_one = |flags: &Flags| servers_of(flags).is_ok_and(|own| own.iter().any(|server| servers.contains(server)));
+    let node = if let Some(pid) = pid {
+        Some(process::named(Path::new(PROC), pid)?)
+    } else {
+        let (nodes, _) = process::all(Path::new(PROC)).unwrap_or_default();
+        nodes.into_iter().map(|(node, _)| node).find(|node| has_one(&node.flags))
+    };
+    let nodes = node.map(|node| other_nodes(&node.flags, &servers)).unwrap_or_default();
+    Ok(Ports { servers, nodes })
+}
+
+/// The ports that the user has named for a capture. If they are on several hosts, each is a node to the others.
+pub(in crate::cli) fn in_capture(servers: Vec<SocketAddr>) -> Ports {
+    let nodes: BTreeMap<_, _> = servers.iter().map(|server| (server.ip(), None)).collect();
+    Ports { servers, nodes: if nodes.len() > 1 { nodes } else { BTreeMap::new() } }
+}
+
 fn of_flags(flags: &Flags) -> Result<Ports, String> {
+    let servers = servers_of(flags)?;
+    Ok(Ports { nodes: other_nodes(flags, &servers), servers })
+}
+
+fn servers_of(flags: &Flags) -> Result<Vec<SocketAddr>, String> {
     let mut listeners = Vec::new();
     for address in flags.clients()? {
         listeners
             .extend(look_up(&address).ok_or_else(|| format!("listens on {address}, whose name has no address here"))?);
     }
-    let servers = expanded(&listeners, true)?;
+    expanded(&listeners, true)
+}
+
+fn other_nodes(flags: &Flags, servers: &[SocketAddr]) -> BTreeMap<IpAddr, Option<String>> {
     let (sender, answers) = mpsc::channel();
     for (id, address) in flags.members() {
         let sender = sender.clone();
@@ -54,7 +82,7 @@ fn of_flags(flags: &Flags) -> Result<Ports, String> {
             *known = known.take().or_else(|| id.clone());
         }
     }
-    Ok(Ports { servers, nodes })
+    nodes
 }
 
 fn look_up(address: &Address) -> Option<Vec<SocketAddr>> {

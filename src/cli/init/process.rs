@@ -50,8 +50,10 @@ pub(super) fn named(proc: &Path, pid: u32) -> Result<Process, String> {
     Ok(process)
 }
 
-/// The only node of this host. The error says how to go on.
-pub(super) fn find(proc: &Path) -> Result<Process, String> {
+/// The nodes of this host with their admin addresses, and why other processes are ignored.
+type Found = (Vec<(Process, Address)>, Vec<String>);
+
+pub(super) fn all(proc: &Path) -> Result<Found, String> {
     let entries = fs::read_dir(proc).map_err(|error| format!("read {}: {error}", proc.display()))?;
     let mut pids: Vec<u32> = entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
     pids.sort_unstable();
@@ -65,6 +67,12 @@ pub(super) fn find(proc: &Path) -> Result<Process, String> {
             None => {}
         }
     }
+    Ok((nodes, ignored))
+}
+
+/// The only node of this host. The error says how to go on.
+pub(super) fn find(proc: &Path) -> Result<Process, String> {
+    let (mut nodes, mut ignored) = all(proc)?;
     if nodes.len() > 1 {
         let line = |(node, admin): &(Process, Address)| format!("\n  --pid {}: {} at {admin}", node.pid, node.name());
         let lines: String = nodes.iter().map(line).collect();
