@@ -196,7 +196,8 @@ impl Metrics {
 
     fn add(&mut self, requests: Requests, count: u64) {
         if count > 0 {
-            *self.requests.entry(requests).or_default() += count;
+            let all = self.requests.entry(requests).or_default();
+            *all = all.saturating_add(count);
         }
     }
 }

@@ -12,6 +12,7 @@ use pco::{
 use rusqlite::Connection;
 use serde::{Deserialize, Serialize};
 
+use super::{TIMES, file::COLUMNS_PER_PART};
 use crate::matrix::{RowMeta, Table, base64_key, sum};
 
 /// The fields of a part in the file.
@@ -40,6 +41,8 @@ pub(super) enum Unreadable {
     Numbers(#[from] pco::errors::PcoError),
     #[error("its lists have the wrong length")]
     Length,
+    #[error("its columns have impossible times")]
+    Times,
 }
 
 /// Equal columns: the end of the first one, how many, and the nodes that are complete there.
@@ -119,6 +122,22 @@ impl Packed {
             }
         }
         Ok(ranges)
+    }
+
+    /// Reads what another daemon has sent for so many rows. A few bytes can claim any size, and any time, so the columns are
+    /// checked before memory is taken for them. The ids of its ranges mean nothing here.
+    pub(super) fn unpack_copy(mut self, step_ms: i64, rows: usize) -> Result<Table, Unreadable> {
+        let runs: Vec<Run> = serde_json::from_str(&self.columns)?;
+        let columns = runs.iter().fold(0, |columns, (_, count, _)| to_ms(*count).saturating_add(columns));
+        let is_an_end = |(first, ..): &Run| TIMES.contains(first) && first % step_ms == 0;
+        if columns > COLUMNS_PER_PART || !runs.iter().all(is_an_end) || !ends(&runs, step_ms).is_sorted_by(|a, b| a < b)
+        {
+            return Err(Unreadable::Times);
+        }
+        self.ranges = compress(&vec![0_u32; rows])?;
+        let mut table = Table::default();
+        self.unpack(step_ms, self.checksum(), &mut table, None)?;
+        Ok(table)
     }
 
     /// Gives `add` the id of each row's range, and the sum of its counts in the columns that end in `times`.

@@ -72,12 +72,9 @@ impl Members {
 impl Copied {
     /// Errors say nothing about the own file.
     fn unpack(self, group: Group) -> Result<(Recorded, Table), HistoryError> {
-        let (Self { nodes, rows, packed }, mut table) = (self, Table::default());
-        let unpacked = packed.unpack(group.step_ms, packed.checksum(), &mut table, None);
-        unpacked.map_err(|error| HistoryError::Copied(error.to_string()))?;
-        if table.rows.len() != rows.len() || !table.ends.is_sorted_by(|a, b| a < b) {
-            return Err(HistoryError::Copied(Unreadable::Length.to_string()));
-        }
+        let Self { nodes, rows, packed } = self;
+        let table = packed.unpack_copy(group.step_ms, rows.len());
+        let table = table.map_err(|error| HistoryError::Copied(error.to_string()))?;
         Ok((nodes, Table { rows, ..table }.only(group.from_ms + 1..group.end_ms() + 1)))
     }
 }

@@ -53,8 +53,11 @@ impl Group {
         Some(Self { counted, from_ms, step_ms }).filter(Self::is_possible)
     }
 
+    /// A group that begins within a part would replace all of this part, also its columns after the group's end.
     pub(super) fn is_possible(&self) -> bool {
-        TIMES.contains(&self.from_ms) && (1..=MAX_STEP_MS).contains(&self.step_ms)
+        TIMES.contains(&self.from_ms)
+            && (1..=MAX_STEP_MS).contains(&self.step_ms)
+            && self.from_ms % (COLUMNS_PER_PART * self.step_ms) == 0
     }
 
     /// The one that has the column that ends at `end`.
