@@ -196,8 +196,11 @@ impl Incident {
         if file.metadata().is_ok_and(|file| file.len() > MAX_SIZE) {
             return Err(InvalidIncident::TooLarge);
         }
-        let (mut json, mut version) =
-            (serde_json::Deserializer::from_reader(BufReader::new(file.take(MAX_SIZE))), None);
+        Self::parse(BufReader::new(file.take(MAX_SIZE)))
+    }
+
+    pub(crate) fn parse(json: impl Read) -> Result<Self, InvalidIncident> {
+        let (mut json, mut version) = (serde_json::Deserializer::from_reader(json), None);
         let read = json.deserialize_map(Fields { version: &mut version });
         if let Some(newer) = version.filter(|version| *version > VERSION) {
             return Err(InvalidIncident::Newer(newer));
@@ -302,7 +305,7 @@ impl Saved {
             column_unix_ms: &ends[columns.clone()],
             column_nodes: column_nodes[columns.clone()].to_vec(),
             step_ms: *step_ms,
-            rows_dropped: self.rows_dropped + dropped,
+            rows_dropped: self.rows_dropped.saturating_add(dropped),
             extras: Extras { generated_at, identity: query.identity, fanout: fanout.get().as_bytes(), more },
         };
         table.encode(0..columns.len(), query.rows, frame)

@@ -50,6 +50,10 @@ mod earlier;
 mod elastickv;
 pub mod findings;
 mod flights;
+#[cfg(fuzzing)]
+pub mod fuzzing;
+#[cfg(all(test, not(fuzzing)))]
+mod fuzzing;
 mod history;
 pub mod http;
 mod incident;

@@ -2,6 +2,9 @@
 //!
 //! The port speaks gRPC: HTTP/2 with protobuf messages.
 
+#[cfg(any(test, fuzzing))]
+pub(crate) mod fuzzing;
+
 use std::{
     pin::pin,
     sync::{

@@ -30,6 +30,9 @@ use std::{ffi::OsString, fmt::Display, io, path::Path, process::ExitCode};
 use clap::{CommandFactory, Parser};
 use log::Level;
 
+#[cfg(any(test, fuzzing))]
+pub(crate) use init::fuzzing::read_process;
+
 use args::{CheckArgs, Cli, Command};
 
 /// Exit codes. `--help` explains them.

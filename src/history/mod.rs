@@ -17,6 +17,8 @@ mod answer;
 mod codec;
 mod copies;
 mod file;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod fuzzing;
 mod inventory;
 mod keys;
 mod leaders;

@@ -5,6 +5,8 @@
 
 mod edit;
 mod flags;
+#[cfg(any(test, fuzzing))]
+pub(super) mod fuzzing;
 mod plan;
 pub(super) mod ports;
 mod process;
