@@ -106,7 +106,7 @@ pub(super) enum Command {
     Keys(KeysArgs),
     /// Say what is unusual in the traffic, since when, and what helps; exits with 1 if there is a warning
     Findings(FindingsArgs),
-    /// Watch the node on this host for ten seconds, and show who sends which commands for which keys, also reads
+    /// Watch the node on this host for ten seconds, and show who sends which commands for which keys; needs root and tcpdump
     Clients(ClientsArgs),
     /// Watch live what is unusual, and the hottest key patterns or ranges
     Top(TopArgs),
