@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { decode } from "../src/data/decode";
-import { FIRST_HOT, shadesOf, type Unusual } from "../src/data/shades";
+import { coloursOf, FIRST_HOT, marked, type Unusual } from "../src/data/shades";
 import { Bands } from "../src/picture/bands";
 import { answer, random } from "./fixtures";
 
@@ -18,6 +18,14 @@ function matrixOf(scale: number, hot: (row: number, column: number) => number = 
   return decode(answer(columns, rows));
 }
 
+function shadesOf(matrix: ReturnType<typeof matrixOf>, found: Unusual[]) {
+  const shades = coloursOf(
+    matrix.codes,
+    Uint32Array.from({ length: 256 }, (_, shade) => shade),
+  );
+  return Array.from(marked(matrix, found), (code) => shades[code]);
+}
+
 const hotCells = (matrix: ReturnType<typeof matrixOf>, found: Unusual[] = []) => {
   const shades = shadesOf(matrix, found);
   return [...shades.keys()].filter((cell) => shades[cell] >= FIRST_HOT);
@@ -28,6 +36,14 @@ describe("colours", () => {
 
   test.each([1, 100, 1e9])("are grey without a finding, also for much more than usual (times %i)", (scale) => {
     expect(hotCells(matrixOf(scale, (row, at) => (row === 7 && at >= 30 ? 80 * scale : 0)))).toEqual([]);
+  });
+
+  test("are darker for more traffic", () => {
+    const matrix = matrixOf(100);
+    const shades = shadesOf(matrix, []);
+    const byCount = [...shades.keys()].sort((a, b) => matrix.values[a] - matrix.values[b]).map((cell) => shades[cell]);
+    expect(byCount).toEqual(byCount.toSorted((a, b) => a - b));
+    expect(new Set(byCount).size).toBeGreaterThan(50);
   });
 
   test("are orange in the row and the time of a finding", () => {

@@ -36,7 +36,7 @@ export const INCIDENTS = {
     kind: "hot_key",
     subject: { kind: "key", key: base64(HOT_KEY), name: HOT_KEY },
     bucket_ids: ["route:1"],
-    headline: { title: "One hot key", before: "", subject: HOT_KEY, after: " gets 60% of all writes" },
+    headline: { title: "A hot key", before: "", subject: HOT_KEY, after: " gets 60% of all writes" },
     summary: `Writes to ${HOT_KEY} rose to 50 requests/s.`,
     first_step: "Find the client that writes this key, and slow it down.",
     rate: 50,

@@ -67,7 +67,7 @@ export const SCENES: Record<string, Incident> = {
   hot_key: {
     more: (row) => (session.has(row) ? HOT : 0),
     finding: {
-      headline: headline("One hot key", "", "session:a80042", " gets 51% of all writes"),
+      headline: headline("A hot key", "", "session:a80042", " gets 51% of all writes"),
       unit: "stored writes/s",
       ...place(session),
       name: "session:a80042",

@@ -5,7 +5,7 @@
  * the daemon's decision, so a large cell without a finding stays grey: it may be a single sample.
  */
 
-import { CODES, codeOf } from "./codes";
+import { CODES, codeOf, SPARE } from "./codes";
 import type { Matrix } from "./matrix";
 
 /** Cells that a finding is about. */
@@ -34,30 +34,40 @@ const CODES_PER_SHADE = (4 * 1024) / (255 - FOUND_SHADE);
 export const limitOf = ({ rows, usual }: Unusual, row: number) =>
   Math.max(usual(row) * (rows.length > 1 ? FACTOR : 1), 1);
 
-/** A shade for each cell, from 0 to 255. */
-export function shadesOf({ codes, columns }: Matrix, found: Unusual[]): Uint16Array {
-  const out = new Uint16Array(codes.length);
-  const top = darkestOf(codes);
-  const quiet = new Uint8Array(CODES).fill(FIRST_HOT - 1, 1);
-  // Codes are logarithms. Squared, they leave more shades for the busy rows.
-  for (let code = 1; code < top; code++) quiet[code] = 1 + (code / top) ** 2 * (FIRST_HOT - 2);
-  // Row by row, because browsers optimize a function that is called often sooner than one long loop.
-  for (let cell = 0; cell < codes.length; cell += columns.length)
-    lookUp(quiet, codes, out, cell, cell + columns.length);
+/**
+ * The codes of all cells, with a spare one for each orange cell. The first picture waits for this, so grey cells keep their code,
+ * and `coloursOf` has their shade.
+ */
+export function marked({ codes, columns }: Matrix, found: Unusual[]): Uint16Array {
+  if (found.length === 0) return codes;
+  const out = codes.slice();
   for (const one of found) {
     for (const row of one.rows) {
-      const limit = codeOf(limitOf(one, row));
-      for (let cell = row * columns.length + one.column; cell < row * columns.length + one.columnEnd; cell++) {
-        if (codes[cell] < limit) continue;
-        out[cell] = one.isPale ? FIRST_HOT : Math.min(FOUND_SHADE + (codes[cell] - limit) / CODES_PER_SHADE, 255);
-      }
+      const first = row * columns.length;
+      mark(codes, out, first + one.column, first + one.columnEnd, codeOf(limitOf(one, row)), !!one.isPale);
     }
   }
   return out;
 }
 
-function lookUp(table: Uint8Array, codes: Uint16Array, into: Uint16Array, from: number, to: number): void {
-  for (let cell = from; cell < to; cell++) into[cell] = table[codes[cell]];
+/** For one row, because browsers optimize a function that is called often sooner than one long loop. */
+function mark(codes: Uint16Array, into: Uint16Array, from: number, to: number, limit: number, isPale: boolean): void {
+  for (let cell = from; cell < to; cell++) {
+    if (codes[cell] < limit) continue;
+    const shade = isPale ? FIRST_HOT : Math.min(FOUND_SHADE + (codes[cell] - limit) / CODES_PER_SHADE, 255);
+    into[cell] = SPARE - FIRST_HOT + shade;
+  }
+}
+
+/** The colour of each code that `marked` returns for these cells, from the colours of the 256 shades. */
+export function coloursOf(codes: Uint16Array, shades: Uint32Array): Uint32Array {
+  const out = new Uint32Array(CODES).fill(shades[FIRST_HOT - 1]);
+  const top = darkestOf(codes);
+  // Codes are logarithms. Squared, they leave more shades for the busy rows.
+  const firstOf = (shade: number) => Math.ceil(top * Math.sqrt((shade - 1) / (FIRST_HOT - 2)));
+  for (let shade = 1; shade < FIRST_HOT - 1; shade++) out.fill(shades[shade], firstOf(shade), firstOf(shade + 1));
+  out.set(shades.subarray(FIRST_HOT), SPARE);
+  return out;
 }
 
 /** So many cells are looked at. It is a prime, so that they are not all in the same column. */

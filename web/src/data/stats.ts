@@ -100,6 +100,7 @@ function rowStats(
   let total = 0;
   let earlier = 0;
   let peakColumn = from;
+  let peak = values[base + from];
   let conflictCount = 0;
   for (let column = from; column < to; column++) {
     if (before && Number.isNaN(before[base + column])) continue;
@@ -107,14 +108,17 @@ function rowStats(
     if (before) earlier += before[base + column];
     total += value;
     columnTotals[column] += value;
-    if (value > values[base + peakColumn]) peakColumn = column;
+    if (value > peak) {
+      peak = value;
+      peakColumn = column;
+    }
     if (conflicts?.[base + column]) conflictCount++;
   }
   return {
     row,
     shown,
     total,
-    peak: to > from ? values[base + peakColumn] : 0,
+    peak: to > from ? peak : 0,
     peakColumn,
     latest: before ? earlier : to > from ? values[base + latestColumn] : 0,
     conflicts: conflictCount,

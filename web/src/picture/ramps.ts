@@ -53,7 +53,7 @@ const SHADES = {
   light: ["f4f6f9e5eaf1c8d1dea4b1c4", "fdcda0f0823cc2410c", "b5d5f24a93d60b4f93", "cbd3de"],
 };
 
-/** The colour of each shade, see `shadesOf`. */
+/** The colour of each shade, see `shades.ts`. */
 export function shadeColours(isDark: boolean): Uint32Array {
   const [quiet, hot] = SHADES[isDark ? "dark" : "light"];
   return pixelsOf((shade) =>

@@ -6,7 +6,7 @@ import type { Finding } from "../data/findings";
 import { idAt, latestColumn, windowMs } from "../data/matrix";
 import { drawn } from "../data/parents";
 import type { Unusual } from "../data/shades";
-import { limitOf, shadesOf } from "../data/shades";
+import { limitOf, marked } from "../data/shades";
 import { meanOf, recentOf } from "../data/stats";
 import { affectedBy, findingBlock, hasRows } from "../picture/finding";
 import type { Block } from "../picture/marks";
@@ -60,7 +60,7 @@ export const cells = computed(() => {
   const current = store.matrix.value;
   if (!current) return new Uint16Array(0);
   const isUnusual = store.scaleName.value === "unusual";
-  const all = current.before ? changeShades(current) : isUnusual ? shadesOf(current, hot.value) : current.codes;
+  const all = current.before ? changeShades(current) : isUnusual ? marked(current, hot.value) : current.codes;
   const shown = store.shown.value;
   if (shown.length === current.rows.length && current.by !== "pattern") return all;
   const width = current.columns.length;

@@ -6,6 +6,7 @@ import { CODES } from "../data/codes";
 import { isInCells } from "../data/findings";
 import type { Matrix } from "../data/matrix";
 import { spacingMs, windowMs } from "../data/matrix";
+import { coloursOf } from "../data/shades";
 import type { WindowStats } from "../data/stats";
 import { recentOf } from "../data/stats";
 import { Bands, HOT } from "../picture/bands";
@@ -164,7 +165,8 @@ function scaled(): Uint32Array {
   return out;
 }
 const pixels = computed(() => {
-  const out = isUnusual.value ? shades.value.slice() : scaled();
+  const grey = () => coloursOf(store.matrix.value?.codes ?? new Uint16Array(0), shades.value);
+  const out = isCompared.value ? shades.value.slice() : isUnusual.value ? grey() : scaled();
   // Transparent: `drawChart` paints what is under cells without traffic.
   out[0] = 0;
   return out;

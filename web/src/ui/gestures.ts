@@ -12,6 +12,9 @@ import * as store from "../state/store";
 import { cells } from "../state/unusual";
 import { bands, chartLayout, groups, moveView, size } from "./drawing";
 
+/** While the pointer moves, the chart is taken to stay in its place for so long. Nobody sees a tooltip that is late by less. */
+const STILL_MS = 100;
+
 /** A press that moves by more pixels than this is a drag, not a click. */
 const CLICK_PIXELS = 4;
 /** Two clicks within this time count as one double click. */
@@ -58,6 +61,7 @@ class Gestures {
   /** The pattern whose name is pressed. It opens at the end of the press, because a finger may only want to scroll. */
   private name: Row | undefined;
   private tooltipTimer = 0;
+  private measured = { at: Number.NEGATIVE_INFINITY, bounds: new DOMRect() };
   /** After a click into the chart, the wheel zooms without Ctrl, until the pointer leaves the chart. */
   private isChosen = false;
 
@@ -179,8 +183,11 @@ class Gestures {
   }
 
   private point(event: MouseEvent): Point {
-    const bounds = this.host.getBoundingClientRect();
-    return { x: event.clientX - bounds.left, y: event.clientY - bounds.top };
+    // To measure can force a layout, which was a third of the work for a movement of the pointer.
+    if (event.type !== "pointermove" || event.timeStamp - this.measured.at > STILL_MS)
+      this.measured = { at: event.timeStamp, bounds: this.host.getBoundingClientRect() };
+    const { left, top } = this.measured.bounds;
+    return { x: event.clientX - left, y: event.clientY - top };
   }
 }
 
