@@ -1,7 +1,8 @@
 //! When something unusual begins and ends. All findings use this one tracker.
 //!
-//! An episode begins with a window above the threshold, and counts once there are enough of them: in a row, or in as many bursts. It
-//! goes on while the signal stays a bit below the threshold, and over short pauses. So a signal near the threshold is one episode.
+//! An episode begins with a window above the threshold, and counts once there are enough of them: in a row, or in as many bursts. If
+//! the signal is just below the threshold in between, it needs one more. It goes on while the signal stays a bit below the threshold,
+//! and over short pauses. So a signal near the threshold is one episode.
 
 use std::ops::Range;
 
@@ -59,6 +60,8 @@ struct Open {
     columns: Range<usize>,
     /// The newest hot windows in a row.
     streak: usize,
+    /// The hot windows since the last usual one.
+    hot: usize,
     bursts: usize,
     is_steady: bool,
     /// The usual windows since its end, and the most that it has outlasted.
@@ -98,7 +101,9 @@ impl Tracker {
         if matches!(state, State::Usual | State::Unknown) {
             let open = self.open.as_mut()?;
             open.pause += usize::from(state == State::Usual);
-            open.streak *= usize::from(state == State::Unknown);
+            if state == State::Usual {
+                (open.streak, open.hot) = (0, 0);
+            }
             let is_over = open.pause > self.patience || column >= open.columns.end + self.patience.max(MAX_UNKNOWN);
             let end = if open.pause > 0 { End::Ended } else { End::Unknown };
             return if is_over { self.close(end) } else { None };
@@ -111,8 +116,9 @@ impl Tracker {
         let open = self.open.as_mut()?;
         open.bursts += usize::from(state == State::Hot && (open.pause > 0 || open.bursts == 0 || self.are_events));
         open.streak = if state == State::Hot { open.streak + 1 } else { 0 };
+        open.hot += usize::from(state == State::Hot);
         (open.longest_pause, open.pause, open.columns.end) = (open.longest_pause.max(open.pause), 0, column + 1);
-        if open.streak >= self.needed && !open.is_steady {
+        if (open.streak >= self.needed || open.hot > self.needed) && !open.is_steady {
             open.is_steady = true;
             // A short peak before it does not belong to it.
             if open.bursts < self.needed {
@@ -166,6 +172,12 @@ mod tests {
     #[test]
     fn an_episode_goes_on_near_the_threshold_and_over_pauses() {
         assert_eq!(episodes("#..+###++..#+....###"), [(3..13, End::Ended), (17..20, End::Lasts)]);
+    }
+
+    #[test]
+    fn a_signal_that_stays_around_the_threshold_is_an_episode() {
+        assert_eq!(episodes("..+##+##+##"), [(2..11, End::Lasts)]);
+        assert_eq!(episodes("..+##+#++"), []);
     }
 
     #[test]

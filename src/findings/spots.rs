@@ -284,14 +284,14 @@ impl Track {
             return self;
         }
         let added = |spot: &Spot| spot.count - self.usual(spot.rows.clone());
-        let least = median(self.spots.iter().map(added)) / 2.0;
+        let enough = median(self.spots.iter().map(added)) / 2.0;
         let expected = |from: &Spot, column: usize| {
             let centre = from.centre + speed * (size(column) - size(from.column));
             let [start, end] =
                 [-0.5, 0.5].map(|side| whole((centre + 0.5 + side * speed.abs()).max(0.0)).min(grid.rows.len()));
             let count = sum(&grid.window(column)[start..end]);
             let spot = Spot { column, rows: start..end, centre, count, is_hot: false, is_hot_range: false };
-            Some(spot).filter(|spot| !spot.rows.is_empty() && added(spot) >= least)
+            Some(spot).filter(|spot| !spot.rows.is_empty() && added(spot) >= enough)
         };
         let before: Vec<_> = (0..first.column).rev().map_while(|column| expected(&first, column)).collect();
         let after: Vec<_> =

@@ -24,14 +24,18 @@ impl RequestColumns {
     pub(crate) fn add(&mut self, share: &Share<'_>) {
         let (column, node) = (self.columns.entry(share.end).or_default(), Arc::<str>::from(share.node));
         // With no requests, too, so that the column says that the node has answered.
-        let mut all = 1;
+        let mut all = 1_u64;
+        let mut add = |key, count: u64| {
+            let sum: &mut u64 = column.entry(key).or_default();
+            *sum = sum.saturating_add(count);
+        };
         for &(requests, count) in &share.requests {
             // Only the leader counts requests to tables.
             let by = if matches!(requests.scope, Scope::Table(_)) { Arc::default() } else { Arc::clone(&node) };
-            *column.entry((by, Some(requests.clone()))).or_default() += count;
-            all += count;
+            add((by, Some(requests.clone())), count);
+            all = all.saturating_add(count);
         }
-        *column.entry((node, None)).or_default() += all;
+        add((node, None), all);
     }
 
     /// The columns that are over. A node that answers late adds to them once more, as the history allows.

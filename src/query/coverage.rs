@@ -23,6 +23,7 @@ const LATE: usize = 2;
 const LATE_WINDOWS: i64 = 4;
 
 /// The nodes' default window. Nodes with shorter ones may be as late, because they can be recorded in columns of this width.
+const DEFAULT_WINDOW_MS: i64 = MINUTE_MS;
 
 /// Most gaps of a node in an answer. A node that comes and goes all day would have hundreds.
 const MAX_GAPS: usize = 16;
@@ -213,7 +214,8 @@ impl<'a> Columns<'a> {
         let count = ends.len() - usize::from(table.nodes[..ends.len()].last().is_some_and(Vec::is_empty));
         // A column can be an hour wide, but a node is late only by some of its windows.
         let windows = snapshot.all().filter_map(|node| node.state.get().own_step_ms);
-        let late_from_ms = snapshot.clock().now_ms() - LATE_WINDOWS * windows.fold(MINUTE_MS, i64::max).min(step_ms);
+        let late_from_ms =
+            snapshot.clock().now_ms() - LATE_WINDOWS * windows.fold(DEFAULT_WINDOW_MS, i64::max).min(step_ms);
         let is_beginning =
             table.ends.first().is_some_and(|first| answer.oldest.is_none_or(|oldest| *first < oldest + step_ms));
         let is_matrix = made != Made::Keys;

@@ -64,7 +64,7 @@ fn a_link_with_a_name_means_only_that_key() {
     };
     let keys = [key("a"), key("b~c:d")];
     let wanted = Wanted::parse(&keys[1].link(&keys)).unwrap();
-    assert_eq!(wanted.find(&[&[range.clone()], &keys[..]].concat()).unwrap().name, "b~c:d");
+    assert_eq!(wanted.find(&[range.clone(), key("a"), key("b~c:d")]).unwrap().name, "b~c:d");
     assert!(wanted.find(&keys[..1]).is_none());
     // For those who may not see keys.
     assert!(wanted.find(&[range]).is_some());

@@ -216,6 +216,10 @@ impl Column {
 /// The requests of one node by command and table, whatever time they took.
 fn requests_of(share: &Share<'_>) -> HashMap<(Measure, Subject), u64> {
     let mut all = HashMap::new();
+    let mut add = |key, count: u64| {
+        let sum: &mut u64 = all.entry(key).or_default();
+        *sum = sum.saturating_add(count);
+    };
     for &(requests, count) in &share.requests {
         let command = |protocol| Subject::Command(Command { protocol, name: requests.command.clone() });
         let subject = match &requests.scope {
@@ -224,9 +228,9 @@ fn requests_of(share: &Share<'_>) -> HashMap<(Measure, Subject), u64> {
             Scope::Table(table) => Subject::Table { table: table.clone() },
         };
         if requests.outcome == Outcome::Failed {
-            *all.entry((Measure::Failed, subject.clone())).or_default() += count;
+            add((Measure::Failed, subject.clone()), count);
         }
-        *all.entry((Measure::Requests, subject)).or_default() += count;
+        add((Measure::Requests, subject), count);
     }
     all
 }
