@@ -7,6 +7,11 @@ pub(super) fn doubts(loaded: &Loaded) -> Vec<Problem> {
     let additions = &loaded.additions;
     let limited: Vec<_> = additions.limits.iter().map(|limit| limit.pattern.clone()).collect();
     let mut all = Vec::new();
+    if !limited.is_empty() && loaded.config.history.dir.is_none() {
+        all.push(
+            loaded.problem("findings.limits", "has no effect, because keys need a history; set history.dir".to_owned()),
+        );
+    }
     for (key, patterns) in [
         ("history.patterns", &additions.patterns),
         ("findings.ignore", &additions.ignored),
@@ -20,6 +25,13 @@ pub(super) fn doubts(loaded: &Loaded) -> Vec<Problem> {
                 }
                 None if key == "findings.limits" && patterns[..nth].contains(pattern) => {
                     "has two limits, and the lower one counts; remove one".to_owned()
+                }
+                None if key == "findings.limits" && pattern.ends_with(['>', '=']) => {
+                    "has a sign too many at its end; a limit is written as in \"job:*=500\"".to_owned()
+                }
+                None if pattern.contains('…') => "is a shortened name; write `*` instead of `…`".to_owned(),
+                None if pattern.ends_with(":.*") => {
+                    "matches only keys with a dot there; `*` alone stands for any text".to_owned()
                 }
                 None => continue,
             };
@@ -50,7 +62,7 @@ mod tests {
 
     /// All that is said about this line: errors, or else warnings.
     fn said(line: &str) -> String {
-        let problems = load(&format!("fanout.peers = ['a:1']\n{line}"), None)
+        let problems = load(&format!("fanout.peers = ['a:1']\n{line}\nhistory.dir = 'h'"), None)
             .map_or_else(|errors| errors, |loaded| loaded.warnings);
         problems.iter().map(|problem| problem.in_file("f")).collect()
     }
@@ -63,6 +75,9 @@ mod tests {
             ("findings.ignore = ['dynamo://events/*']", "write dynamodb://"),
             ("findings.limits = ['S3://media/*=5']", "write s3://"),
             ("history.patterns = ['sqs:/mail']", "write sqs://"),
+            ("findings.limits = ['job:*>=500']", "a sign too many"),
+            ("findings.ignore = ['…presence:*']", "shortened name"),
+            ("findings.ignore = ['import:.*']", "with a dot there"),
             ("findings.limits = ['job:*']", "must end with `=`"),
             ("findings.limits = ['job:*=0']", "at least 1"),
             ("findings.limits = ['job:*=1,000']", "without a comma"),
@@ -73,5 +88,7 @@ mod tests {
         }
         assert_eq!(said("findings.ignore = ['https://a/*', 'dynamodb://events/*', 'page:*?id=*']"), "");
         assert_eq!(said("findings.limits = ['job:* = 500/s', 'page?id=1=5']"), "");
+        let warnings = load("fanout.peers = ['a:1']\nfindings.limits = ['job:*=5']", None).unwrap().warnings;
+        assert!(warnings[0].to_string().contains("set history.dir"), "{warnings:?}");
     }
 }
