@@ -30,6 +30,7 @@ use crate::{
     query::Assessment,
     questions::lacks_labels,
     recorder::{Recording, SourceState},
+    signals::Subject,
 };
 
 /// How long `/metrics` waits for the node on this host. Prometheus gives up after ten seconds.
@@ -74,6 +75,9 @@ pub(crate) struct Traffic {
     pub(crate) warnings: usize,
     /// Whether the newest window has writes of users.
     pub(crate) has_writes: bool,
+    /// Whether one of the warnings is about a node. Earlier daemons don't tell.
+    #[serde(default)]
+    pub(crate) names_a_node: bool,
 }
 
 impl From<&Assessment> for Traffic {
@@ -83,6 +87,9 @@ impl From<&Assessment> for Traffic {
             warnings: findings.incidents().filter(|finding| finding.is_urgent()).count(),
             // Without a complete window, nobody knows.
             has_writes: writes.is_none_or(|hottest| hottest.rate > 0.0),
+            names_a_node: findings
+                .incidents()
+                .any(|it| it.is_urgent() && matches!(it.subject, Some(Subject::Node { .. }))),
         }
     }
 }

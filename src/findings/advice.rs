@@ -43,6 +43,11 @@ const MANY_KEYS: Words = (
     "It can be a batch job, an import, or a new release. Splitting the key range does not help: both halves stay in the same Raft \
      group, with the same leader.",
 );
+const SCRIPTED: Words = (
+    "Find the client that writes these keys, and slow it down or stop it.",
+    "If this is a job queue, slow down what adds the jobs. More workers don't help, because their scripts write the same keys. It \
+     worked if the rate here falls.",
+);
 const IN_ORDER: Words = (
     "If the store is slow, find the client that writes these keys, and slow it down.",
     "Otherwise, do nothing: clients that write logs, events or jobs do this. Splitting the key range does not help, because the \
@@ -154,6 +159,7 @@ fn words(found: &Found) -> (Words, bool) {
         (Kind::HotKey | Kind::HotRange, Some(Data::Item)) if is_one_key || found.is_of_keys() => TABLE,
         (Kind::HotKey | Kind::HotRange, Some(Data::Object)) if is_one_key => OBJECT,
         (Kind::HotKey | Kind::HotRange, _) if is_one_key => ONE_KEY,
+        (Kind::HotKey | Kind::HotRange, _) if found.repeated().is_some() => SCRIPTED,
         (Kind::HotKey | Kind::HotRange, _) => MANY_KEYS,
         (Kind::Moving, _) => IN_ORDER,
         (Kind::Scan, _) => ALL_KEYS,

@@ -331,14 +331,8 @@ impl<'a> Searched<'a> {
 
     /// The baseline after the last window.
     fn baseline(&self, rates: &[f32]) -> Option<f32> {
-        let mut watch =
-            Watch::new(rules_for(SubjectKind::Key, Measure::WriteRequests).next()?, &self.timeline, rates, &[]);
-        rates
-            .iter()
-            .zip(&self.totals)
-            .enumerate()
-            .for_each(|(at, (&value, &whole))| watch.step(at, Pair { value, whole }));
-        Some(watch.baseline()?.value)
+        let watch = Watch::new(rules_for(SubjectKind::Key, Measure::WriteRequests).next()?, &self.timeline, rates, &[]);
+        Some(watch.after(rates, Some(&self.totals)).baseline()?.value)
     }
 
     /// What kind of finding a hot group is, and how its keys begin. `None` if it only seems to be hot.

@@ -35,6 +35,12 @@ pub(crate) struct Metrics {
     pub(crate) is_past: bool,
 }
 
+/// A command that is slow or fails in the newest window, but has not for long enough.
+pub(super) struct Beginning {
+    pub(super) kind: Kind,
+    pub(super) command: String,
+}
+
 type Id = (Subject, Measure);
 
 /// All signals as numbers. NaN: not known.
@@ -76,23 +82,23 @@ impl Metrics {
         day
     }
 
-    pub(super) fn find(&self, cluster: &Cluster, earlier: &Earlier) -> Vec<Found> {
+    /// The findings, and what has just begun to harm clients.
+    pub(super) fn find(&self, cluster: &Cluster, earlier: &Earlier) -> (Vec<Found>, Option<Beginning>) {
         let lines = self.lines();
         let timeline = Timeline::of_columns(&lines.ends, &lines.nodes, Some(self.commands.step_ms), 0);
         let requests = lines.values.get(&(Subject::Cluster, Measure::Requests)).map_or(&[][..], Vec::as_slice);
         let timeline = timeline.clone().waking(requests, few_requests(timeline.seconds()));
-        let mut all = Vec::new();
+        let (mut all, mut beginning) = (Vec::new(), None);
         for id in lines.values.keys().filter(|_| timeline.len() > 0) {
             for rule in rules_for(id.0.kind(), id.1).filter(|rule| is_for(rule, &id.0)) {
-                all.extend(
-                    lines
-                        .watch(rule, id, &timeline, earlier)
-                        .into_iter()
-                        .flat_map(|found| lines.explain(found, cluster)),
-                );
+                let (found, begins) = lines.watch(rule, id, &timeline, earlier);
+                all.extend(found.into_iter().flat_map(|found| lines.explain(found, cluster)));
+                if begins && matches!(rule.kind, Kind::Slow | Kind::Errors) && !self.is_past {
+                    beginning = id.0.name().map(|name| Beginning { kind: rule.kind, command: name.to_owned() });
+                }
             }
         }
-        all
+        (all, beginning)
     }
 }
 
@@ -108,7 +114,8 @@ fn is_for(rule: &Rule, subject: &Subject) -> bool {
 }
 
 impl Lines<'_> {
-    fn watch(&self, rule: Rule, id: &Id, timeline: &Timeline<'_>, earlier: &Earlier) -> Vec<Found> {
+    /// Also tells whether the newest window is unusual, but is no finding yet.
+    fn watch(&self, rule: Rule, id: &Id, timeline: &Timeline<'_>, earlier: &Earlier) -> (Vec<Found>, bool) {
         let ((subject, measure), values) = (id, &self.values[id][..timeline.len()]);
         let whole = match rule.test {
             Test::Part { of: Whole::Own(measure), .. } => Some((subject.clone(), measure)),
@@ -125,13 +132,15 @@ impl Lines<'_> {
             Subject::Table { table } => (Series::Reads, format!("table {table}")),
             other => (Series::Writes, other.name().unwrap_or_default().to_owned()),
         };
-        let seen = Watch::new(rule, timeline, values, &earlier.hours(wanted, self.ends[0])).over(values, whole);
+        let watch = Watch::new(rule, timeline, values, &earlier.hours(wanted, self.ends[0])).after(values, whole);
+        let (is_hot, seen) = (watch.is_hot(), watch.finish());
+        let begins = is_hot && seen.last().is_none_or(|seen| seen.episode.columns.end < timeline.len());
         let found = seen.iter().map(|seen| Found::of(rule.kind, series, &line, seen));
         let found = found.map(|found| {
             let extremes = earlier.extremes(wanted, found.since_unix_ms);
             Found { name: name.clone(), ..found.compared_with(extremes) }
         });
-        found.collect()
+        (found.collect(), begins)
     }
 
     /// Adds what the requests at each node tell about a finding.

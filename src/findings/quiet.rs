@@ -4,7 +4,13 @@ use std::{collections::BTreeSet, slice};
 
 use serde::{Deserialize, Serialize};
 
-use super::{baseline::MIN_MEMORY, episode::MIN_WINDOWS, of_metrics::Metrics, timeline::Timeline};
+use super::{
+    baseline::MIN_MEMORY,
+    episode::MIN_WINDOWS,
+    kind::AnyKind,
+    of_metrics::{Beginning, Metrics},
+    timeline::Timeline,
+};
 use crate::{
     node_metrics::{Commands, Partial},
     text::{escape, listed},
@@ -41,6 +47,17 @@ impl Quiet {
             _ => None,
         };
         unknown.map_or_else(|| Self { known: true, text: usual(metrics) }, |text| Self { known: false, text })
+    }
+}
+
+impl From<&Beginning> for Quiet {
+    fn from(Beginning { kind, command }: &Beginning) -> Self {
+        let what = if *kind == AnyKind::Errors { "fails much more often" } else { "takes much longer" };
+        let text = format!(
+            "In the newest window, {} {what} than usual. It is too early to tell: a finding needs {MIN_WINDOWS} such windows.",
+            escape(command)
+        );
+        Self { known: false, text }
     }
 }
 

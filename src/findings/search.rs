@@ -12,7 +12,7 @@ use super::{
     leaders::{self, Groups},
     leaders_apart,
     of_keys::OfKeys,
-    of_metrics::Metrics,
+    of_metrics::{Beginning, Metrics},
     of_ranges::Ranges,
     quiet::{Quiet, comparable},
     returning::{Habit, Returns, returning},
@@ -33,6 +33,7 @@ pub(crate) struct Search {
     background: Background,
     found: Vec<Found>,
     metrics: Option<Metrics>,
+    beginning: Option<Beginning>,
     elections: Vec<Election>,
     step_ms: i64,
     /// How many of the newest windows can be compared.
@@ -108,7 +109,9 @@ impl Search {
 
     /// Searches the signals of the nodes' metrics.
     pub(crate) fn add_metrics(&mut self, metrics: Metrics, cluster: &Cluster) {
-        self.found.extend(metrics.find(cluster, &self.background.earlier));
+        let found;
+        (found, self.beginning) = metrics.find(cluster, &self.background.earlier);
+        self.found.extend(found);
         self.step_ms = self.step_ms.max(metrics.commands.step_ms);
         self.metrics = Some(metrics);
     }
@@ -121,7 +124,9 @@ impl Search {
     pub(crate) fn quiet(&self, missing: &BTreeSet<String>, has_data: bool, has_all: bool) -> Quiet {
         let lately = self.newest.map(|newest| newest.saturating_sub(self.step_ms.saturating_mul(4)));
         let metrics = self.metrics.as_ref().filter(|metrics| metrics.commands.ends().last().copied() >= lately);
-        Quiet::new(if has_data { self.windows } else { 0 }, metrics, missing, has_all)
+        let beginning = self.beginning.as_ref().filter(|_| has_data && metrics.is_some());
+        beginning
+            .map_or_else(|| Quiet::new(if has_data { self.windows } else { 0 }, metrics, missing, has_all), Quiet::from)
     }
 
     /// The wanted findings, the most important one first, and what comes each day or week. `returns` tells whether a finding does, and

@@ -162,7 +162,7 @@ fn what(found: &Found) -> String {
             is("have failed", "failed")
         ),
         Kind::ScriptsOnFollower => format!(
-            "Scripts {} on {}, because only the leader{} runs them: {share} of all {name} requests{on} {} {since}, {now}.",
+            "Scripts {} on {}, because only the leader{} runs them: {share} of all {name} requests {} {since}, {now}.",
             is("fail", "failed"),
             escape(&listed(&found.evidence.nodes)),
             found.leader.as_ref().map_or_else(String::new, |leader| format!(" {}", escape(leader))),

@@ -54,6 +54,7 @@ pub(super) struct Watch<'a> {
     renamed: usize,
     /// The whole in the last usual windows. Its baseline can have other incidents in it.
     whole_lately: f32,
+    newest: State,
     seen: Vec<Seen>,
 }
 
@@ -79,6 +80,7 @@ impl<'a> Watch<'a> {
             since_unix_ms: None,
             renamed: 0,
             whole_lately: f32::NAN,
+            newest: State::Unknown,
             seen: Vec::new(),
         };
         // Without the daily rhythm, each morning would be a surge in columns of an hour.
@@ -141,11 +143,21 @@ impl<'a> Watch<'a> {
     }
 
     /// All episodes in these windows.
-    pub(super) fn over(mut self, values: &[f32], whole: Option<&[f32]>) -> Vec<Seen> {
+    pub(super) fn over(self, values: &[f32], whole: Option<&[f32]>) -> Vec<Seen> {
+        self.after(values, whole).finish()
+    }
+
+    /// Whether the newest window is beyond the thresholds.
+    pub(super) fn is_hot(&self) -> bool {
+        self.newest == State::Hot
+    }
+
+    /// Goes through these windows.
+    pub(super) fn after(mut self, values: &[f32], whole: Option<&[f32]>) -> Self {
         for (column, &value) in values.iter().enumerate().take(self.timeline.len()) {
             self.step(column, Pair { value, whole: whole.map_or(value, |whole| whole[column]) });
         }
-        self.finish()
+        self
     }
 
     pub(super) fn step(&mut self, column: usize, now: Pair) {
@@ -169,6 +181,7 @@ impl<'a> Watch<'a> {
             }
             state => state,
         };
+        self.newest = state;
         self.notice_new_name(state, now);
         let (baseline, episode) = (self.baseline(), self.tracker.step(column, state));
         if state != State::Unknown && (!timeline.partial[column] || self.tracker.open().is_some()) {

@@ -237,8 +237,9 @@ impl Story {
     fn course(&self, curve: &Curve) -> Vec<Entry> {
         let kind = self.finding.kind;
         let (_, during, after) = curve.parts(&self.finding.times());
-        // All writes say little about who leads.
-        let is_about_rates = !matches!(kind, Kind::LeaderSkew | Kind::LeadersApart);
+        // All writes say little about who leads, and requests little about what scripts do.
+        let is_about_rates =
+            !matches!(kind, Kind::LeaderSkew | Kind::LeadersApart) && !self.finding.has_only_more_work();
         let first = Curve::median(&during[..during.len().min(WINDOWS)]);
         let with = |first| format!(", with {}", self.rate(first));
         let began = Some(first).filter(|_| is_about_rates && !during.is_empty()).map_or_else(String::new, with);

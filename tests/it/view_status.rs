@@ -152,6 +152,8 @@ fn the_first_line_says_what_is_wrong() {
     let well = "daemon and nodes are well (generation 3 runs, 2 of 2 peers ok), but";
     assert_eq!(traffic(0, false), format!("{well} nobody writes to the cluster"));
     assert_eq!(traffic(1, false), format!("{well} the traffic is unusual: see `keyviz-fanout findings` (1 warning)"));
+    let unwell = change(&|answer| answer["traffic"] = json!({"warnings": 1, "has_writes": true, "names_a_node": true}));
+    assert!(unwell.contains("but one is not well: see `keyviz-fanout findings`"), "{unwell}");
     assert_eq!(change(&|answer| answer["peers"] = json!([])), "all well: generation 3 runs, there are no peers");
     let unasked = |answer: &mut Value| answer["peers"][1]["last_success"] = Value::Null;
     assert_eq!(change(&unasked), "all well: generation 3 runs, 2 of 2 peers ok");

@@ -72,8 +72,11 @@ fn summary(status: &Status) -> String {
         None | Some(Traffic { warnings: 0, .. }) if *is_copying && !not_copied.is_empty() => {
             "this daemon can't copy the history of another one".to_owned()
         }
-        None | Some(Traffic { warnings: 0, has_writes: true }) => return format!("all well: {running}"),
+        None | Some(Traffic { warnings: 0, has_writes: true, .. }) => return format!("all well: {running}"),
         Some(Traffic { warnings: 0, .. }) => "nobody writes to the cluster".to_owned(),
+        Some(Traffic { names_a_node: true, .. }) => {
+            return format!("all nodes answer ({running}), but one is not well: see `keyviz-fanout findings`");
+        }
         Some(Traffic { warnings, .. }) => {
             let warnings = plural(warnings as u64, "warning");
             format!("the traffic is unusual: see `keyviz-fanout findings` ({warnings})")

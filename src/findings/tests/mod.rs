@@ -75,10 +75,14 @@ pub(crate) fn found_in_metrics(commands: &Commands) -> Vec<Found> {
 }
 
 fn found_with_health(commands: &Commands, health: &Health, background: Background) -> Vec<Found> {
+    searched(commands, health, background).finish(|_| true, |_| None).0
+}
+
+fn searched(commands: &Commands, health: &Health, background: Background) -> Search {
     let signals = of_metrics(health, commands, &Selection { measures: measures(), ..Selection::of((None, None)) });
     let mut search = Search::new(background);
     search.add_metrics(Metrics { signals, commands: commands.clone(), is_past: false }, &cluster());
-    search.finish(|_| true, |_| None).0
+    search
 }
 
 /// 40 quiet minutes, then 10 others.

@@ -138,3 +138,16 @@ fn two_nodes_that_fail_at_once_have_a_link_each() {
     assert_eq!(links, ["node_down:writes:2400000~n2", "node_down:writes:2400000~n3"]);
     assert_eq!(found[0].link(&found[..1]), found[0].id());
 }
+
+#[test]
+fn a_command_that_has_just_become_slow_is_no_all_clear() {
+    let quiet = |slow: [u64; 4]| {
+        let slow = [&[0; 40][..], &slow].concat();
+        let fast = slow.iter().map(|count| 6000 - count).collect();
+        let commands = Commands::of(&[("n1", "redis:SET:done:2500", fast), ("n1", "redis:SET:done:250000", slow)]);
+        searched(&commands, &Health::default(), Background::default()).quiet(&[].into(), true, true)
+    };
+    let now = quiet([0, 0, 0, 6000]);
+    assert!(!now.known && now.text.starts_with("In the newest window, SET takes much longer than usual."), "{now:?}");
+    assert!(!quiet([0, 0, 6000, 0]).text.contains("SET"));
+}
