@@ -128,7 +128,11 @@ impl Window {
             Kind::Errors => leader[GET].failed = leader[GET].done * 0.12 * size,
             Kind::SlowTail => leader[EVALSHA].stuck = 0.03 * size,
             Kind::ScriptsOnFollower => follower[EVALSHA].failed = 5.0 * size,
-            Kind::Costly => self.requests.iter_mut().for_each(|node| node[HGETALL].seconds *= 100.0 * size),
+            Kind::Costly => {
+                // Beside many writes, reads must be larger to take much of the time. Otherwise, they are only slow.
+                let factor = extra * leader[INCR].seconds / (leader[HGETALL].done * leader[HGETALL].seconds);
+                self.requests.iter_mut().for_each(|node| node[HGETALL].seconds *= factor.max(100.0 * size));
+            }
             _ => {}
         }
     }
