@@ -159,22 +159,17 @@ pub(super) async fn findings(access: Access, query: String) -> Result<Response, 
         return Ok(serialized(&Assessment::clone(&latest).without_baselines()));
     }
     let (has_baselines, is_recent) = (switch(&query, "baselines")?, switch(&query, "recent")?);
-    let answer = match FindingsQuery::parse(&query)? {
-        query if !is_recent => find(&access, query).await?,
-        query if query != FindingsQuery::default() => {
-            return Err(InvalidQuery(
-                "recent findings are those of the last day; remove recent, or series and the times".to_owned(),
-            )
-            .into());
-        }
-        _ => {
-            // They name user keys. Who may not see these has to wait for a search.
-            let Ok(Some(latest)) = access.latest_findings().await else {
-                access.history().await?;
-                return Ok(Response::new(StatusCode::NoContent));
-            };
-            Assessment::clone(&latest)
-        }
+    let query = FindingsQuery::parse(&query)?;
+    let answer = if is_recent {
+        // They are those of the last day, and name user keys. Who wants others, or may not see keys, has to wait for a search.
+        let latest = access.latest_findings().await.ok().flatten().filter(|_| query == FindingsQuery::default());
+        let Some(latest) = latest else {
+            access.history().await?;
+            return Ok(Response::new(StatusCode::NoContent));
+        };
+        Assessment::clone(&latest)
+    } else {
+        find(&access, query).await?
     };
     Ok(serialized(&if has_baselines { answer } else { answer.without_baselines() }))
 }

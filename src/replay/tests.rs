@@ -37,7 +37,7 @@ fn the_findings_of_the_alerts_can_be_had_without_a_search() {
     assert_eq!((&first, &first["quiet"]["known"]), (&second, &false.into()));
     assert_eq!(replay.ask("findings?recent=true", Role::ReadOnly).0, 204, "they name user keys");
     assert_ne!(first["generated_at"], replay.get("findings")["generated_at"]);
-    assert_eq!(replay.ask("findings?recent=true&series=reads", Role::Full).0, 400);
+    assert_eq!(replay.ask("findings?recent=true&series=reads", Role::Full).0, 204);
     assert_eq!(replay.ask("matrix?by=pattern&node=n1", Role::Full).0, 400);
 }
 
