@@ -69,8 +69,10 @@ describe("the history", () => {
 
   test("offers only time ranges that it has, and all of it", async () => {
     const answers = recorded();
+    // Whatever the time is, this has the same number of ten-minute windows. The first answer, for one day, has more.
+    answers.from = answers.now - 8 * DAY + MINUTE;
     const { page, asked } = await open(answers, "range=all");
-    await page.getByText("12 rows × 1,441 columns").waitFor();
+    await page.getByText("12 rows × 1,152 columns").waitFor();
     const options = await page.getByRole("combobox", { name: "Range" }).locator("option").allTextContents();
     expect(options).toContain("Last 7 days");
     expect(options).not.toContain("Last 30 days");
