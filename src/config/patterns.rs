@@ -12,33 +12,37 @@ pub(super) fn doubts(loaded: &Loaded) -> Vec<Problem> {
             loaded.problem("findings.limits", "has no effect, because keys need a history; set history.dir".to_owned()),
         );
     }
-    for (key, patterns) in [
-        ("history.patterns", &additions.patterns),
-        ("findings.ignore", &additions.ignored),
-        ("findings.limits", &limited),
-    ] {
-        for (nth, pattern) in patterns.iter().enumerate() {
-            let doubt = match meant_scheme(pattern) {
-                Some(scheme) => format!("is taken for Redis keys; write {scheme} at its start"),
-                None if key != "findings.limits" && has_limit(pattern) => {
-                    "looks like a limit, but is taken for a pattern; limits belong in findings.limits".to_owned()
-                }
-                None if key == "findings.limits" && patterns[..nth].contains(pattern) => {
-                    "has two limits, and the lower one counts; remove one".to_owned()
-                }
-                None if key == "findings.limits" && pattern.ends_with(['>', '=']) => {
-                    "has a sign too many at its end; a limit is written as in \"job:*=500\"".to_owned()
-                }
-                None if pattern.contains('…') => "is a shortened name; write `*` instead of `…`".to_owned(),
-                None if pattern.ends_with(":.*") => {
-                    "matches only keys with a dot there; `*` alone stands for any text".to_owned()
-                }
-                None => continue,
-            };
-            all.push(loaded.problem(key, format!("{} {doubt}", quote(pattern))));
+    let mut add = |key: &str, pattern: &str, doubt: Option<String>| {
+        all.extend(doubt.map(|doubt| loaded.problem(key, format!("{} {doubt}", quote(pattern)))));
+    };
+    for (key, patterns) in [("history.patterns", &additions.patterns), ("findings.ignore", &additions.ignored)] {
+        for pattern in patterns {
+            let own = has_limit(pattern)
+                .then_some("looks like a limit, but is taken for a pattern; limits belong in findings.limits");
+            add(key, pattern, doubt(pattern, own));
         }
     }
+    for (nth, pattern) in limited.iter().enumerate() {
+        let own = if limited[..nth].contains(pattern) {
+            Some("has two limits, and the lower one counts; remove one")
+        } else {
+            pattern
+                .ends_with(['>', '='])
+                .then_some("has a sign too many at its end; a limit is written as in \"job:*=500\"")
+        };
+        add("findings.limits", pattern, doubt(pattern, own));
+    }
     all
+}
+
+/// The most likely mistake in a pattern. `own` is one that only some keys of the configuration can have.
+fn doubt(pattern: &str, own: Option<&str>) -> Option<String> {
+    if let Some(scheme) = meant_scheme(pattern) {
+        return Some(format!("is taken for Redis keys; write {scheme} at its start"));
+    }
+    let shortened = pattern.contains('…').then_some("is a shortened name; write `*` instead of `…`");
+    let regex = pattern.ends_with(":.*").then_some("matches only keys with a dot there; `*` alone stands for any text");
+    own.or(shortened).or(regex).map(str::to_owned)
 }
 
 /// The scheme of tables, buckets or queues, if the pattern has it with a typing error.
