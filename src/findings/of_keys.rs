@@ -62,13 +62,13 @@ struct Searched<'a> {
 impl OfKeys<'_> {
     /// The findings of the keys' requests.
     pub(super) fn find(&self) -> Vec<Found> {
-        self.find_in(&self.searched(self.keys), Some(Source::Keys))
+        self.find_in(&self.searched(self.keys))
     }
 
     /// The same by what nodes have to do. A script that changes one field writes the whole hash, and a write that loses against
     /// another one is repeated. The findings tell the requests all the same.
     pub(super) fn find_repeated(&self, writes: &Keys<'_>) -> Vec<Found> {
-        self.find_in(&Searched { measure: Measure::StoredWrites, ..self.searched(writes) }, None)
+        self.find_in(&Searched { measure: Measure::StoredWrites, ..self.searched(writes) })
     }
 
     fn searched<'t>(&'t self, keys: &'t Keys<'t>) -> Searched<'t> {
@@ -77,16 +77,17 @@ impl OfKeys<'_> {
         Searched { keys, totals, timeline, measure: Measure::WriteRequests }
     }
 
-    fn find_in(&self, table: &Searched<'_>, source: Option<Source>) -> Vec<Found> {
+    fn find_in(&self, table: &Searched<'_>) -> Vec<Found> {
         let (keys, work, mut all) = (table.keys, table.measure == Measure::StoredWrites, Vec::new());
-        let (singles, prefixes) = table.candidates();
+        let ((singles, prefixes), totals) = (table.candidates(), self.totals(self.keys));
         for (lineage, members) in table.lineages(&singles) {
             let has = |key: &[u8]| lineage_of(key) == lineage;
-            let wanted = source.map(|source| {
+            // Only requests are known of earlier days.
+            let wanted = (!work).then(|| {
                 if members.len() == 1 && lineage == keys.key(members[0]) {
-                    Wanted::Row(source, &lineage)
+                    Wanted::Row(Source::Keys, &lineage)
                 } else {
-                    Wanted::Rows(source, &has)
+                    Wanted::Rows(Source::Keys, &has)
                 }
             });
             let rates =
@@ -95,7 +96,7 @@ impl OfKeys<'_> {
                 let hottest =
                     seen.episode.columns.clone().rev().filter_map(|at| hottest_of(keys.written(at), &members));
                 let Some(key) = hottest.take(MIN_WINDOWS).max_by(|a, b| a.rate.total_cmp(&b.rate)) else { continue };
-                all.extend(self.of_key(keys.key(key.key), &seen, work.then_some(&rates)));
+                all.extend(self.of_key(keys.key(key.key), &totals, &seen, work.then_some(&rates)));
             }
         }
         // Scripts write whole structures. A part of a name, such as the first digit of all new jobs, is none.
@@ -107,7 +108,7 @@ impl OfKeys<'_> {
                 let told = self.keys.rates(&self.keys.with_prefix(prefix));
                 let subject =
                     Subject::Pattern { pattern: elastickv::group_pattern(prefix), name: elastickv::group_name(prefix) };
-                all.push(self.found(kind, &subject, (&told, &self.totals(self.keys)), &seen, work.then_some(&rates)));
+                all.push(self.found(kind, &subject, (&told, &totals), &seen, work.then_some(&rates)));
             }
         }
         all
@@ -142,7 +143,7 @@ impl OfKeys<'_> {
 
     /// The patterns that are above their own limits.
     pub(super) fn find_limits(&self, limits: &[Limit], patterns: Option<&Keys<'_>>) -> Vec<Found> {
-        let (timeline, mut all) = (&self.grid.timeline, Vec::new());
+        let (timeline, totals, mut all) = (&self.grid.timeline, self.totals(self.keys), Vec::new());
         for Limit { pattern, rate } in limits {
             let sums = |keys: &Keys<'_>| {
                 let has: Vec<_> =
@@ -167,7 +168,7 @@ impl OfKeys<'_> {
             };
             let limit = count(*rate);
             for seen in Watch::new(Rule::limit(kind, limit), timeline, &rates, &[]).over(&rates, None) {
-                let mut found = self.found(kind, &subject, (&rates, &self.totals(self.keys)), &seen, None);
+                let mut found = self.found(kind, &subject, (&rates, &totals), &seen, None);
                 (found.evidence.limit, found.evidence.is_done_before) = (Some(limit), false);
                 all.push(found);
             }
@@ -186,11 +187,11 @@ impl OfKeys<'_> {
         rules_for(of, table.measure).flat_map(watch).collect()
     }
 
-    fn of_key(&self, key: &[u8], seen: &Seen, work: Option<&Vec<f32>>) -> Option<Found> {
+    fn of_key(&self, key: &[u8], totals: &[f32], seen: &Seen, work: Option<&Vec<f32>>) -> Option<Found> {
         let row =
             Some(self.keys.with_prefix(key)).filter(|rows| !rows.is_empty() && self.keys.key(rows.start) == key)?.start;
         let rates = self.keys.rates(&(row..row + 1));
-        Some(self.found(Kind::HotKey, &self.keys.subject(row), (&rates, &self.totals(self.keys)), seen, work))
+        Some(self.found(Kind::HotKey, &self.keys.subject(row), (&rates, totals), seen, work))
     }
 
     /// `rates` and `whole` are requests. `work` is what was watched, if that was something else.

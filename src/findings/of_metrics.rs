@@ -2,7 +2,7 @@
 //!
 //! Two findings follow from others: which node is slow, and that scripts fail because they are sent to a follower.
 
-use std::{collections::BTreeMap, slice, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, slice, sync::Arc};
 
 use super::{
     Cluster,
@@ -143,9 +143,14 @@ impl Lines<'_> {
         (found.collect(), begins)
     }
 
+    /// The columns of the commands before a finding, and those during it.
+    fn before_and_during(&self, found: &Found) -> [Range<usize>; 2] {
+        found.before_and_during(self.metrics.commands.ends())
+    }
+
     /// Adds what the requests at each node tell about a finding.
     fn explain(&self, mut found: Found, cluster: &Cluster) -> Vec<Found> {
-        let (commands, times) = (&self.metrics.commands, found.before_and_during(self.metrics.commands.ends()));
+        let (commands, times) = (&self.metrics.commands, self.before_and_during(&found));
         let compared =
             if matches!(found.kind, Kind::Slow | Kind::SlowTail) { &times[..] } else { slice::from_ref(&times[1]) };
         let compared: Vec<_> = compared.iter().filter(|columns| !columns.is_empty()).cloned().collect();
@@ -166,8 +171,7 @@ impl Lines<'_> {
     fn with_requests(&self, found: Found, command: &Command) -> Found {
         let commands = &self.metrics.commands;
         let counts = commands.counts(|requests| command.includes(requests));
-        let [usual_rate, rate] =
-            found.before_and_during(self.metrics.commands.ends()).map(|columns| rate(commands, &counts, columns));
+        let [usual_rate, rate] = self.before_and_during(&found).map(|columns| rate(commands, &counts, columns));
         Found { rate, usual_rate, share: 0.0, unit: Measure::Requests.unit().to_owned(), ..found }
     }
 
@@ -189,11 +193,8 @@ impl Lines<'_> {
     /// Requests wait at `node`. If they wait nowhere else, that node is slow. If even reads wait at several nodes, it is the leader:
     /// reads need nobody else. Slow writes alone can be any disk, and name no node.
     fn slow_node(&self, mut found: Found, node: &str, cluster: &Cluster) -> Vec<Found> {
-        let (commands, times, leader) = (
-            &self.metrics.commands,
-            found.before_and_during(self.metrics.commands.ends()),
-            self.leader(&found, cluster),
-        );
+        let (commands, times, leader) =
+            (&self.metrics.commands, self.before_and_during(&found), self.leader(&found, cluster));
         let slower = |node: &str, is_wanted: fn(&str) -> bool| -> Vec<Slower> {
             let all = commands.all().into_iter().filter(|command| is_wanted(&command.name));
             all.filter_map(|command| Slower::new(commands, &command, Some(node), &times)).collect()
@@ -252,7 +253,7 @@ impl Lines<'_> {
     fn scripts(&self, errors: &Found, command: &Command, cluster: &Cluster) -> Option<Found> {
         /// In the window of an election, some still succeed.
         const NEARLY_ALL: f64 = 0.8;
-        let (commands, [_, during]) = (&self.metrics.commands, errors.before_and_during(self.metrics.commands.ends()));
+        let (commands, [_, during]) = (&self.metrics.commands, self.before_and_during(errors));
         let leader = self.leader(errors, cluster);
         let rate = |node: &str, is_wanted: fn(&Requests) -> bool| {
             let counts = commands.counts_at(node, |requests| command.includes(requests) && is_wanted(requests));

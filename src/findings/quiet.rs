@@ -33,9 +33,16 @@ pub(super) fn comparable(timeline: &Timeline<'_>) -> usize {
 
 impl Quiet {
     /// `windows` can be compared with each other. The `missing` nodes do not answer, and without `has_all`, a series is missing.
-    pub(super) fn new(windows: usize, metrics: Option<&Metrics>, missing: &BTreeSet<String>, has_all: bool) -> Self {
+    pub(super) fn new(
+        windows: usize,
+        metrics: Option<&Metrics>,
+        beginning: Option<&Beginning>,
+        missing: &BTreeSet<String>,
+        has_all: bool,
+    ) -> Self {
         let missing: Vec<_> = missing.iter().map(|node| escape(node)).collect();
         let unknown = match windows {
+            _ if beginning.is_some() => beginning.map(too_new),
             0 => Some("There is no data, so nobody knows whether something is unusual.".to_owned()),
             1..NEEDED => Some(format!(
                 "It is too early to tell: a finding needs {NEEDED} windows, and only {windows} can be compared."
@@ -50,15 +57,12 @@ impl Quiet {
     }
 }
 
-impl From<&Beginning> for Quiet {
-    fn from(Beginning { kind, command }: &Beginning) -> Self {
-        let what = if *kind == AnyKind::Errors { "fails much more often" } else { "takes much longer" };
-        let text = format!(
-            "In the newest window, {} {what} than usual. It is too early to tell: a finding needs {MIN_WINDOWS} such windows.",
-            escape(command)
-        );
-        Self { known: false, text }
-    }
+fn too_new(Beginning { kind, command }: &Beginning) -> String {
+    let what = if *kind == AnyKind::Errors { "fails much more often" } else { "takes much longer" };
+    format!(
+        "In the newest window, {} {what} than usual. It is too early to tell: a finding needs {MIN_WINDOWS} such windows.",
+        escape(command)
+    )
 }
 
 /// What was looked at, and what was not.

@@ -125,8 +125,7 @@ impl Search {
         let lately = self.newest.map(|newest| newest.saturating_sub(self.step_ms.saturating_mul(4)));
         let metrics = self.metrics.as_ref().filter(|metrics| metrics.commands.ends().last().copied() >= lately);
         let beginning = self.beginning.as_ref().filter(|_| has_data && metrics.is_some());
-        beginning
-            .map_or_else(|| Quiet::new(if has_data { self.windows } else { 0 }, metrics, missing, has_all), Quiet::from)
+        Quiet::new(if has_data { self.windows } else { 0 }, metrics, beginning, missing, has_all)
     }
 
     /// The wanted findings, the most important one first, and what comes each day or week. `returns` tells whether a finding does, and
