@@ -19,12 +19,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::{
+    counts::{sum, to_f64},
     elastickv::{Requests, Scope, is_read, parse_name},
     findings::per_second,
     history::{Answer, Counted, History, HistoryError, Rows, Store, Wanted, is_key},
     matrix::{
         Cells, Extras, Frame, InvalidQuery, MAX_ROWS, MatrixQuery, Note, RowMeta, Series, Sum, Table, Unit, first,
-        keep_hottest, sum, to_f64,
+        keep_hottest,
     },
     node_metrics::Commands,
     nodes::{Answers, Context, FanoutBlock, LATEST_MS, Memory},

@@ -28,8 +28,9 @@ use serde::{
 use serde_json::{Value, value::RawValue};
 
 use crate::{
+    counts::sum,
     matrix::{
-        By, Cells, Extras, Frame, MatrixQuery, Note, RowMeta, Series, Table, TableBuilder, keep_hottest, sum, to_notes,
+        By, Cells, Extras, Frame, MatrixQuery, Note, RowMeta, Series, Table, TableBuilder, keep_hottest, to_notes,
     },
     patterns::Picture,
     signals::Signals,

@@ -27,9 +27,10 @@ use super::{
     },
 };
 use crate::{
+    counts::sum,
     elastickv,
     findings::place_of,
-    matrix::{Series, sum},
+    matrix::Series,
     patterns,
     query::AboutKeys,
     questions::{HOT_KEYS_PATH, HotKeys, MATRIX_PATH, MAX_ROWS, NodeQuery, RowName, UserKey},

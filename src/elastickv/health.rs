@@ -12,6 +12,7 @@ use super::{
     commands::{Command, Protocol},
     exposition::Sample,
 };
+use crate::counts::add_to;
 
 /// Nodes tell the first 32 unsupported commands by name, and count all others under this one.
 const OTHER_COMMANDS: &str = "other";
@@ -96,8 +97,7 @@ impl Health {
 
     fn add(&mut self, counter: Counter, value: f64) -> Option<()> {
         let value = whole(value)?;
-        let count = self.counts.entry(counter).or_default();
-        *count = count.saturating_add(value);
+        add_to(self.counts.entry(counter).or_default(), value);
         Some(())
     }
 

@@ -8,7 +8,7 @@ use super::{
     exposition::{self, Lines, Sample},
     health::Health,
 };
-use crate::words::words;
+use crate::{counts::add_to, words::words};
 
 /// How long the requests took, by command or operation.
 pub(crate) const REDIS_DURATIONS: &str = "elastickv_redis_request_duration_seconds";
@@ -196,8 +196,7 @@ impl Metrics {
 
     fn add(&mut self, requests: Requests, count: u64) {
         if count > 0 {
-            let all = self.requests.entry(requests).or_default();
-            *all = all.saturating_add(count);
+            add_to(self.requests.entry(requests).or_default(), count);
         }
     }
 }

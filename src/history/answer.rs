@@ -22,6 +22,7 @@ use super::{
     nodes::{Event, Recorded, Roster},
 };
 use crate::{
+    counts::add_to,
     matrix::{MAX_ROWS, Matrix, RowMeta, Sum, Table},
     merge::{Merge, MergeInput},
     nodes::LATEST_MS,
@@ -393,8 +394,7 @@ impl Store {
         for part in parts {
             let (packed, checksum) = Packed::read(&self.db, part.id)?;
             packed.sums(part.step_ms, checksum, times, |id, sum| {
-                let known = sums.entry(id).or_default();
-                *known = known.saturating_add(sum);
+                add_to(sums.entry(id).or_default(), sum);
             })?;
         }
         Ok(sums)

@@ -13,7 +13,10 @@ use rusqlite::Connection;
 use serde::{Deserialize, Serialize};
 
 use super::{TIMES, file::COLUMNS_PER_PART};
-use crate::matrix::{RowMeta, Table, base64_key, sum};
+use crate::{
+    counts::sum,
+    matrix::{RowMeta, Table, base64_key},
+};
 
 /// The fields of a part in the file.
 #[derive(Serialize, Deserialize)]

@@ -38,7 +38,7 @@ pub use query::{
     HotKeysQuery, InvalidHotKeysQuery, InvalidQuery, MATRIX_PATH, MAX_ROWS, MatrixQuery, NodeQuery, RowName,
     selected_nodes,
 };
-pub(crate) use table::{Cells, Note, Sum, Table, TableBuilder, keep_hottest, sum, to_f64, to_notes};
+pub(crate) use table::{Cells, Note, Sum, Table, TableBuilder, keep_hottest, to_notes};
 pub(crate) use unit::Unit;
 
 use crate::{elastickv::Place, words::words};

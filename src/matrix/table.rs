@@ -13,7 +13,7 @@ use std::{
 };
 
 use super::RowMeta;
-pub(crate) use crate::counts::{sum, to_f64};
+use crate::counts::sum;
 
 /// Columns of one series. Each cell is at `row * columns + column`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

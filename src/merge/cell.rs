@@ -19,7 +19,10 @@ use super::{
     Merge, MergeInput,
     columns::{Plan, Source},
 };
-use crate::matrix::{self, Identities, Note, Row, Series};
+use crate::{
+    counts,
+    matrix::{Identities, Note, Row, Series},
+};
 
 /// A count from one window of one node.
 #[derive(Clone, Copy, Debug)]
@@ -40,7 +43,7 @@ pub(super) fn note_at(row: &Row, index: usize) -> Note {
 
 /// Merges the reads in one window: the sum, with the group and term of the last node that counted something.
 fn reads(counts: &[Count]) -> (u64, Note) {
-    let value = matrix::sum(counts.iter().map(|count| count.value));
+    let value = counts::sum(counts.iter().map(|count| count.value));
     let last = counts.iter().filter(|count| count.value > 0).max_by_key(|count| count.order);
     (value, last.map_or_else(Note::default, |count| count.note))
 }
@@ -74,7 +77,7 @@ fn writes(counts: &mut Vec<Count>) -> (u64, Note) {
         conflict |= is_same && other.value != largest.value;
         is_same
     });
-    let value = matrix::sum(counts.iter().map(|count| count.value));
+    let value = counts::sum(counts.iter().map(|count| count.value));
     let largest = counts.iter().max_by_key(|count| (count.value, count.note));
     (value, Note { conflict, ..largest.map_or_else(Note::default, |count| count.note) })
 }

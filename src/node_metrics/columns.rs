@@ -7,6 +7,7 @@ use std::{
 
 use super::growth::Share;
 use crate::{
+    counts::add_to,
     elastickv::{Requests, Scope},
     matrix::{Note, RowMeta, Table},
 };
@@ -25,10 +26,7 @@ impl RequestColumns {
         let (column, node) = (self.columns.entry(share.end).or_default(), Arc::<str>::from(share.node));
         // With no requests, too, so that the column says that the node has answered.
         let mut all = 1_u64;
-        let mut add = |key, count: u64| {
-            let sum: &mut u64 = column.entry(key).or_default();
-            *sum = sum.saturating_add(count);
-        };
+        let mut add = |key, count| add_to(column.entry(key).or_default(), count);
         for &(requests, count) in &share.requests {
             // Only the leader counts requests to tables.
             let by = if matches!(requests.scope, Scope::Table(_)) { Arc::default() } else { Arc::clone(&node) };

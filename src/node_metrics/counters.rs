@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    counts::sum,
     elastickv::{Groups, Health, Metrics},
-    matrix::sum,
 };
 
 /// Most counters of a node. It reports at most 512 tables with ten operations and three outcomes, which are 15,360 counters, and

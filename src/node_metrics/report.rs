@@ -11,8 +11,9 @@ use std::sync::Arc;
 #[cfg(test)]
 use crate::matrix::RowMeta;
 use crate::{
+    counts::to_f64,
     elastickv::{Command, Outcome, Requests, Scope, is_passed_on, is_request},
-    matrix::{Table, to_f64},
+    matrix::Table,
     text::listed,
 };
 

@@ -12,8 +12,9 @@ use super::{
     tree,
 };
 use crate::{
+    counts::sum,
     elastickv::{self, Kind},
-    matrix::{RowMeta, Table, sum},
+    matrix::{RowMeta, Table},
 };
 
 /// Most patterns that are learned. An answer has 30 rows, and this leaves room for those that are busy at other times of the day.

@@ -11,9 +11,10 @@ use super::{
     matrix::{NotReserved, encode, read},
 };
 use crate::{
+    counts::sum,
     elastickv,
     history::{Counted, History, is_key},
-    matrix::{HotKeysQuery, MAX_ROWS, MatrixQuery, RowMeta, RowName, Table, Unit, sum},
+    matrix::{HotKeysQuery, MAX_ROWS, MatrixQuery, RowMeta, RowName, Table, Unit},
     nodes::{Answers, Context},
     questions::{HotKeys, UserKey},
 };

@@ -18,6 +18,7 @@ use super::{
     sources::Sources,
 };
 use crate::{
+    counts::add_to,
     elastickv::{self, Estimate, Load, Totals},
     history::{Counted, History, HistoryError, Rows, Store, Wanted, measured_window, other_keys},
     matrix::{HotKeysQuery, MAX_ROWS, RowMeta, RowName, Table},
@@ -191,8 +192,7 @@ fn tables(end: i64, nodes: &[u32], estimate: &Estimate, owners: &HashMap<Cow<'_,
         let ranges = owners.get(&one.key[..]).map_or(&[][..], |owner| &owner.rows);
         let Some((_, route_id, label)) = ranges.first().cloned() else { continue };
         if place >= KEYS {
-            let requests = others.entry((route_id, label)).or_default();
-            *requests = requests.saturating_add(one.requests);
+            add_to(others.entry((route_id, label)).or_default(), one.requests);
             continue;
         }
         let meta = RowMeta {

@@ -4,8 +4,8 @@
 use std::{collections::HashMap, ops::Range};
 
 use crate::{
+    counts::to_f64,
     elastickv::{Metrics, Totals},
-    matrix::to_f64,
 };
 
 /// The newest window of a node lies within the two pauses between three readings.

@@ -8,7 +8,7 @@ use super::{
     Replay,
     simulated::{SINCE, STEP_MS, simulate},
 };
-use crate::{findings::AnyKind, matrix::to_f64};
+use crate::{counts::to_f64, findings::AnyKind};
 
 /// The warnings that last at the end, each with whether its start is at most two windows wrong.
 fn warnings(seed: u64, kind: Option<AnyKind>) -> Vec<(AnyKind, bool, String)> {

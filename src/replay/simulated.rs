@@ -7,7 +7,7 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 
 use super::Recording;
-use crate::{findings::AnyKind as Kind, matrix::to_f64};
+use crate::{counts::to_f64, findings::AnyKind as Kind};
 
 const RANGES: usize = 16;
 const GROUPS: usize = 3;

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{Recording, Replay, Scenario};
-use crate::{matrix::to_f64, session::Role};
+use crate::{counts::to_f64, session::Role};
 
 /// So many windows tell the findings what is usual.
 const USUAL: i64 = 8;

@@ -6,10 +6,11 @@ use std::{cmp::Reverse, fmt::Write, ops::Range, sync::Arc};
 use unicode_width::UnicodeWidthStr;
 
 use crate::{
+    counts::{sum, to_f64},
     elastickv::REST_ROW,
     findings::{per_second, utc},
     history::{Answer, History},
-    matrix::{Series, Table, Unit, sum, to_f64},
+    matrix::{Series, Table, Unit},
     nodes::Context,
     patterns::{SharedPrefix, shortened},
     query::read_patterns,

@@ -21,8 +21,9 @@ pub(crate) use selection::Selection;
 pub(crate) use tally::{Reading, Tally};
 
 use crate::{
+    counts::to_f64,
     elastickv::{Command, Requests, Scope},
-    matrix::{base64_key, to_f64},
+    matrix::base64_key,
     words::words,
 };
 

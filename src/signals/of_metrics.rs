@@ -7,8 +7,9 @@ use std::{
 
 use super::{Measure, Point, Selection, Signal, Signals, Subject, SubjectKind, Timeline, rows::Row};
 use crate::{
+    counts::{add_to, sum, to_f64},
     elastickv::{Command, Outcome, Requests, reads_data},
-    matrix::{Table, sum, to_f64},
+    matrix::Table,
     node_metrics::Commands,
 };
 
@@ -141,8 +142,7 @@ impl Both<'_> {
         let mut load: BTreeMap<&str, u64> = self.commands.tables().map(|table| (table, 0)).collect();
         for (row, place) in &self.health.rows {
             if let Row::Sum(_, Subject::Table { table }) = row {
-                let load = load.entry(table).or_default();
-                *load = load.saturating_add(sum(self.health.table.counts(*place).iter().copied()));
+                add_to(load.entry(table).or_default(), sum(self.health.table.counts(*place).iter().copied()));
             }
         }
         let mut tables: Vec<_> = load.into_iter().collect();

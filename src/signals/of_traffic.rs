@@ -4,8 +4,9 @@ use std::cmp::Reverse;
 
 use super::{Measure, Point, Selection, Signals, Subject, SubjectKind, Timeline};
 use crate::{
+    counts::sum,
     elastickv::{self, Kind},
-    matrix::{RowMeta, Table, sum},
+    matrix::{RowMeta, Table},
 };
 
 /// A matrix from the history.

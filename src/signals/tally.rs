@@ -10,8 +10,9 @@ use std::{
 
 use super::{Measure, Subject, rows::Row};
 use crate::{
+    counts::{add_to, sum},
     elastickv::{Command, Counter, Groups, Outcome, Protocol, RaftGroup, Scope},
-    matrix::{Note, RowMeta, Table, sum},
+    matrix::{Note, RowMeta, Table},
     node_metrics::{MAX_PAUSE, Share},
 };
 
@@ -216,10 +217,7 @@ impl Column {
 /// The requests of one node by command and table, whatever time they took.
 fn requests_of(share: &Share<'_>) -> HashMap<(Measure, Subject), u64> {
     let mut all = HashMap::new();
-    let mut add = |key, count: u64| {
-        let sum: &mut u64 = all.entry(key).or_default();
-        *sum = sum.saturating_add(count);
-    };
+    let mut add = |key, count| add_to(all.entry(key).or_default(), count);
     for &(requests, count) in &share.requests {
         let command = |protocol| Subject::Command(Command { protocol, name: requests.command.clone() });
         let subject = match &requests.scope {

@@ -11,8 +11,9 @@ use super::{
     text::{clock, instant, plural, thousands, unlisted},
 };
 use crate::{
+    counts::sum,
     elastickv::{PATTERN_ROW, Place, REST_ROW},
-    matrix::{Unit, sum},
+    matrix::Unit,
     nodes::{FanoutBlock, Reason, Role, Warning},
     patterns::SharedPrefix,
     query::Coverage,

@@ -5,9 +5,10 @@ use std::{collections::BTreeSet, net::SocketAddr};
 use bytesize::ByteSize;
 use unicode_width::UnicodeWidthStr;
 
-use super::text::{fit, plural, round, shorten, some_of, thousands, to_f64, wrap};
+use super::text::{fit, plural, round, shorten, some_of, thousands, wrap};
 use crate::{
     clients::{Report, Row, Unread},
+    counts::to_f64,
     elastickv,
     text::{escape, listed},
 };

@@ -7,9 +7,12 @@ use std::{io, ops::Range, ptr, time::Duration};
 use super::{
     about::About,
     answer::{Answer, Row},
-    text::{clock, date, fit, key, round, shorten, thousands, to_f64},
+    text::{clock, date, fit, key, round, shorten, thousands},
 };
-use crate::patterns::{SharedPrefix, shortened};
+use crate::{
+    counts::to_f64,
+    patterns::{SharedPrefix, shortened},
+};
 
 /// How to draw.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

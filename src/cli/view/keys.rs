@@ -4,9 +4,10 @@ use std::{borrow::Cow, io};
 
 use super::{
     answer::node_problems,
-    text::{self, rate, to_f64, wrap},
+    text::{self, rate, wrap},
 };
 use crate::{
+    counts::to_f64,
     elastickv,
     matrix::Unit,
     patterns::shortened,

@@ -8,13 +8,9 @@ use comfy_table::{ColumnConstraint, LineStyle, Table, TableStyle, Width, presets
 use super::{
     about::{About, ESTIMATE},
     answer::{Answer, Leaders, Row},
-    text::{self, clock, rate, thousands, to_f64},
+    text::{self, clock, rate, thousands},
 };
-use crate::{
-    matrix::{Unit, sum},
-    patterns::shortened,
-    text::escape,
-};
+use crate::{counts::sum, counts::to_f64, matrix::Unit, patterns::shortened, text::escape};
 
 /// How to draw the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

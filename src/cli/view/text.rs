@@ -7,12 +7,9 @@ use jiff::Timestamp;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 pub(in crate::cli) use crate::text::date;
-use crate::text::escape;
 pub(in crate::cli) use crate::text::moment;
-pub(super) use crate::{
-    matrix::to_f64,
-    text::{key, plural, thousands},
-};
+pub(super) use crate::text::{key, plural, thousands};
+use crate::{counts::to_f64, text::escape};
 
 /// Cuts `text` to `width` terminal columns. `…` marks the cut.
 pub(super) fn shorten(text: &str, width: usize) -> Cow<'_, str> {

@@ -7,11 +7,12 @@ use super::{
     about::{About, ESTIMATE},
     answer::missing_nodes,
     findings::restarted,
-    text::{ago, clock, fit, rate, shorten, span, to_f64, wrap},
+    text::{ago, clock, fit, rate, shorten, span, wrap},
 };
 use crate::{
+    counts::sum,
+    counts::to_f64,
     findings::Advice,
-    matrix::sum,
     patterns::shortened,
     query::{Assessment, Findings},
     text::{escape, listed},

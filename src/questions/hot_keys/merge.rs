@@ -7,9 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use super::{super::HotKeysQuery, NodeKeys, StoredKey};
 use crate::{
+    counts::sum,
     elastickv::{self, Kind, Load},
     findings::Shape,
-    matrix::{RowMeta, Series, base64_key, sum},
+    matrix::{RowMeta, Series, base64_key},
     nodes::FanoutBlock,
     text,
 };
