@@ -21,10 +21,11 @@ describe("a picture with something wrong", () => {
     const { nodes, url } = await cluster();
     const page = await show(url);
     await page.getByText("cluster view (2 of 2 nodes)").waitFor();
+    const top = page.getByRole("region", { name: "What is wrong" });
+    await top.getByText("Most writes are on group 4.").waitFor();
     const { y } = await new Chart(page).box();
     await nodes[1].stop();
     await refresh(page);
-    const top = page.getByRole("region", { name: "What is wrong" });
     await top.getByRole("heading", { name: "n2 does not answer" }).waitFor();
     await top.getByText("Start n2 again.").waitFor();
     const details = await openDetails(page);

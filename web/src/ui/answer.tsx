@@ -428,8 +428,8 @@ function IfSlow() {
     <section class="answer-help" aria-label="If the store is slow">
       <h3>If the store is slow</h3>
       <p>
-        Read the clients’ logs. Then check the CPU, disk and network of{" "}
-        {share > 0.5 ? `${name}, which has most ${what}, and of the others` : "each node"}.
+        Read the clients’ logs. Then check each node’s CPU, disk and network.
+        {share > 0.5 && ` Most ${what} are on ${name}.`}
       </p>
       {(measuredOn.value || !commands.value?.commands.length) && (
         <p class="muted">
