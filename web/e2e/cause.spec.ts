@@ -144,9 +144,11 @@ describe("the view of one node", () => {
 
   test("of a node that is gone leads back to all nodes", async () => {
     const { nodes, url } = await cluster();
-    const page = await show(url, "range=all&node=10.0.0.7:8080");
+    const page = await show(url);
     await answerFor(page, nodes[0].address);
-    await page.reload();
+    // Not with a reload: the first page may already have taken the node out of its address.
+    await page.goto("about:blank");
+    await page.goto(`${url}/admin/keyviz/#range=all&node=10.0.0.7:8080`);
     await page.getByText("10.0.0.7:8080 is not in the list of nodes any more, so you see all nodes").waitFor();
     await page.getByText("cluster view (2 of 2 nodes)").waitFor();
     await expect.poll(() => new URL(page.url()).hash).toBe("#range=all");

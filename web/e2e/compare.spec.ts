@@ -31,7 +31,8 @@ test("yesterday is one choice away, and the browser's back button ends the compa
   const { page, asked } = await open();
   await choice(page).selectOption("yesterday");
   await changes(page).getByText("All stored writes: 8,229/s, before 4,560/s").waitFor();
-  expect(asked.map((query) => query.get("shift_ms"))).toEqual([`${DAY}`]);
+  // The clock of these answers stands still. When it falls 30 seconds behind, the page asks a second time.
+  expect([...new Set(asked.map((query) => query.get("shift_ms")))]).toEqual([`${DAY}`]);
   await page.getByText(/^compared with \d{4}-\d\d-\d\d /).waitFor();
   await page.getByText("not recorded for 4 min").waitFor();
   await expectAccessible(page, "a comparison");

@@ -65,8 +65,16 @@ describe("the top of the page", () => {
     await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
     const copied = () => page.evaluate(() => navigator.clipboard.readText());
     const command = "raftadmin 10.0.0.2:50051 leadership_transfer_to_server n3 10.0.0.3:50051";
-    await top(page).getByRole("button", { name: "Copy for chat" }).click();
-    await top(page).getByRole("button", { name: "Copied" }).waitFor();
+    const forChat = top(page).getByRole("button", { name: "Copy for chat" });
+    // The button says "Copied" for only two seconds. A busy test could miss that, so the page collects its texts.
+    const said = await forChat.evaluateHandle((element) => {
+      const texts: (string | null)[] = [];
+      const observer = new MutationObserver(() => texts.push(element.textContent));
+      observer.observe(element, { characterData: true, childList: true, subtree: true });
+      return texts;
+    });
+    await forChat.click();
+    await expect.poll(() => said.jsonValue()).toContain("Copied");
     for (const part of [/^Writes to tenant-04/, command, /#finding=hot_range/]) expect(await copied()).toMatch(part);
     await top(page).getByRole("button", { name: "Show command" }).click();
     await page.getByRole("button", { name: "Copy", exact: true }).click();
@@ -100,8 +108,9 @@ describe("the top of the page", () => {
 
   test("keeps what has ended for an hour", async () => {
     const { page } = await open([hotRange(now, { until_unix_ms: now - 2 * MINUTE })]);
+    // Shortly after midnight, it began on another day, which the page then names.
     await top(page)
-      .getByText(/^Ended 2 min ago\. It began at \d\d:\d\d UTC, and lasted 23 min$/)
+      .getByText(/^Ended 2 min ago\. It began at (\w+ \d+ )?\d\d:\d\d UTC, and lasted 23 min$/)
       .waitFor();
     await sentence(page).waitFor();
     await expectAccessible(page, "a finding that has ended");
@@ -217,7 +226,8 @@ describe("a finding", () => {
     const mark = page.getByRole("list", { name: "Events" }).getByRole("button", { name: "Old and hot." });
     await mark.focus();
     await page.locator(".event-text").getByText("Old and hot.").waitFor();
-    expect(asked.at(-1)?.get("from_unix_ms")).toBeTruthy();
+    // The first answer has this finding, too. So the mark can be there before the page has asked for the older time.
+    await expect.poll(() => asked.some((query) => query.has("from_unix_ms"))).toBe(true);
     await expectAccessible(page, "a mark of a finding");
     await page.keyboard.press("Enter");
     await page.getByRole("region", { name: "Pinned cell" }).getByText("route:5").waitFor();

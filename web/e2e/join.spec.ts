@@ -8,7 +8,7 @@ import { arrived, refresh } from "./support/fixtures";
 import { Node } from "./support/node";
 import { startDaemon } from "./support/program";
 import { configuration, half, LONG_TIMEOUT, MINUTE, minutes } from "./support/sample";
-import { setRefresh } from "./support/tools";
+import { stopPolls } from "./support/tools";
 
 const ROUNDS = 20;
 const KEYS = ["a", "b", "c", "d"];
@@ -99,8 +99,8 @@ test("polls give the same result as asking for all columns", async () => {
     if (request.url().includes("/matrix")) asked.push(request.url());
   });
   await page.goto(`${daemon.url}/admin/keyviz/#range=all`);
+  await stopPolls(page);
   await page.getByText("cluster view (3 of 3 nodes)").waitFor();
-  await setRefresh(page, "0");
   let minutes = 10;
   for (let round = 0; round < ROUNDS; round++) {
     minutes += Math.floor(next() * 3);
@@ -129,8 +129,8 @@ test("a late answer is not used for a newer request", async () => {
   const watched = await open(browser, daemon.url);
   const { page } = watched;
   await page.goto(`${daemon.url}/admin/keyviz/#range=all`);
+  await stopPolls(page);
   await page.getByText("series writes").waitFor();
-  await setRefresh(page, "0");
 
   const held: { series: string | null; release: () => Promise<void> }[] = [];
   await page.context().route("**/keyviz/matrix?*", async (route) => {

@@ -24,6 +24,8 @@ beforeEach(async () => {
   chart = new Chart(page);
   await page.goto(`${cluster.daemon.url}/admin/keyviz/#range=all`);
   await page.getByText("cluster view (2 of 2 nodes)").waitFor();
+  // The sums come after the first picture. Without them, there is no table, and the cursor begins at another cell.
+  await page.getByRole("table", { name: /Rows in view/ }).waitFor();
 });
 afterEach(() => close(watched));
 

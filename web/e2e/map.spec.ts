@@ -122,7 +122,8 @@ describe("the picture", () => {
       const cells = await table.locator("tbody tr td:nth-of-type(1)").allTextContents();
       return cells.map((text) => Number(text.trim().replaceAll(",", "")));
     };
-    expect(await totals()).toEqual(busy.toSorted((a, b) => b - a));
+    // The sums come after the first picture.
+    await expect.poll(totals).toEqual(busy.toSorted((a, b) => b - a));
     await table.getByRole("button", { name: /^Total/ }).click();
     await expect.poll(totals).toEqual(busy.toSorted((a, b) => a - b));
   });
@@ -137,7 +138,10 @@ describe("zoom, search and range", () => {
     const { width } = await chart.cursor();
     await turnWheel(page, -300);
     await expect.poll(() => hash().get("time")).toMatch(/^\d+-\d+$/);
-    expect(await chart.announced(), "the cell under the pointer stays there").toContain("100,000 stored writes");
+    // The tooltip comes back with a delay of its own, which can end after that of the address.
+    await expect
+      .poll(() => chart.announced(), { message: "the cell under the pointer stays there" })
+      .toContain("100,000 stored writes");
     expect((await chart.cursor()).width).toBeGreaterThan(width);
     expect(await all.isDisabled()).toBe(false);
     await page.keyboard.press("0");

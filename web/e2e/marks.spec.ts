@@ -60,6 +60,14 @@ describe("the picture", () => {
     const late = (columns: number[], phase: number) => half(phase === 0 ? columns : columns.slice(0, -1), phase);
     const { url } = await cluster(late);
     const page = await show(url, "range=all&scale=log");
+    // The page expects the rest of a window for two minutes, and one of them can be over when the test begins.
+    await page.context().route("**/keyviz/matrix?*", async (route) => {
+      const response = await route.fetch();
+      const json = (await response.json()) as { column_unix_ms: number[] };
+      const generated_at = new Date(Math.max(...json.column_unix_ms)).toISOString();
+      await route.fulfill({ response, json: { ...json, generated_at } });
+    });
+    await page.reload();
     await page.getByText("cluster view (2 of 2 nodes)").waitFor();
     const chart = new Chart(page);
     const cells = [COLUMNS - 2, COLUMNS - 1].map((column) => ({ row: 1, column }));

@@ -192,6 +192,8 @@ describe("a small or large screen", () => {
     const { url } = await cluster();
     const page = await show(url, "range=all", { viewport: { width: 360, height: 740 }, hasTouch: true });
     await page.getByText("cluster view (2 of 2 nodes)").waitFor();
+    // This advice needs the findings, too. On a phone, it pushes the picture down.
+    await page.getByRole("region", { name: "If the store is slow" }).waitFor();
     const chart = new Chart(page);
     const { x, y } = (await chart.grid())({ row: KEYS.indexOf("orders"), column: 5 });
     await page.touchscreen.tap(x, y);

@@ -70,7 +70,8 @@ test("a copied link still shows the pinned cell when it is opened later", async 
   await closePage();
   const again = await show(url, link.hash.slice(1));
   await again.getByRole("region", { name: "Pinned cell" }).getByText("100,000 stored writes").waitFor();
-  await again.getByText("Past range · just now").waitFor();
+  // "just now" is there only for a moment after each answer.
+  await again.getByText(/^Past range · (just now|[\d.]+ s ago)$/).waitFor();
   await again.getByRole("heading", { name: /^Hottest at (\w+ \d+ )?\d\d:\d\d$/ }).waitFor();
 });
 

@@ -6,7 +6,7 @@ import { Chart } from "./support/chart";
 import { arrived, fixtures, NO_BREAKER, refresh, refreshUntil } from "./support/fixtures";
 import type { Counted } from "./support/node";
 import { configuration, half, MINUTE, minutes } from "./support/sample";
-import { setRefresh } from "./support/tools";
+import { stopPolls } from "./support/tools";
 
 const { daemon, cluster, show, closePage } = fixtures();
 
@@ -235,8 +235,8 @@ describe("a picture with something wrong", () => {
   test("says that an answer is overdue, and asks again on another connection", async () => {
     const { url } = await cluster();
     const page = await show(url);
+    await stopPolls(page);
     await page.getByText("2 of 2 nodes", { exact: true }).waitFor();
-    await setRefresh(page, "0");
     const held: Route[] = [];
     await page.context().route("**/keyviz/matrix?*", (route) => void held.push(route));
     await refresh(page);

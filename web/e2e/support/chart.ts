@@ -56,7 +56,9 @@ export class Chart {
 
   /** The colours at some points of the window: red, green and blue of each. */
   coloursAt(places: Point[]): Promise<number[][]> {
-    return this.#canvas.evaluate((canvas: HTMLCanvasElement, places) => {
+    return this.#canvas.evaluate(async (canvas: HTMLCanvasElement, places) => {
+      // The page draws a change only with its next frame.
+      await new Promise(requestAnimationFrame);
       const bounds = canvas.getBoundingClientRect();
       const ratio = canvas.width / bounds.width;
       const context = canvas.getContext("2d") as CanvasRenderingContext2D;

@@ -16,6 +16,15 @@ export async function setRefresh(page: Page, seconds: string): Promise<void> {
   await page.keyboard.press("Escape");
 }
 
+/**
+ * From now on, the page asks only when the test makes it. The reload ends a poll that may be on its way: while one is
+ * open, "Refresh now" sends nothing.
+ */
+export async function stopPolls(page: Page): Promise<void> {
+  await setRefresh(page, "0");
+  await page.reload();
+}
+
 /** Chooses what the colours mean. */
 export async function setColour(page: Page, by: string): Promise<void> {
   await page.getByRole("combobox", { name: "Colour", exact: true }).selectOption(by);
