@@ -8,7 +8,7 @@ import { answerWith, DAY, HOUR } from "./support/history";
 import { MINUTE } from "./support/sample";
 import { showScene } from "./support/scenes";
 
-const { cluster, show } = fixtures();
+const { cluster, show, closePage } = fixtures();
 const now = Math.floor(Date.now() / MINUTE) * MINUTE;
 const ranges = Array.from({ length: 12 }, (_, at) => `tenant-${String(at).padStart(2, "0")}`);
 
@@ -124,6 +124,7 @@ describe("the top of the page", () => {
     await top(page)
       .getByRole("heading", { name: `Something new since 11:52. ${effect}` })
       .waitFor();
+    await closePage();
     const known = await open([hotRange(now, { summary: "Writes rose.", effect })]);
     await top(known.page).getByText(effect, { exact: true }).waitFor();
   });

@@ -36,7 +36,7 @@ describe("the history", () => {
       const gaps = node === "n3" ? [{ from_unix_ms: to - 10 * MINUTE, to_unix_ms: to }] : [];
       return { node, entry: `${node}:8080`, is_member: true, included: gaps.length === 0, gaps };
     });
-    const { page } = await open({ ...answers, coverage }, `#by=key&range=${from}-${to}`);
+    const { page } = await open({ ...answers, coverage }, `by=key&range=${from}-${to}`);
     await page.getByText("2 of 3 nodes", { exact: true }).waitFor();
     await page.getByText("n3 is missing in this picture").first().waitFor();
     const lines = await page.getByRole("region", { name: "Nodes" }).getByRole("listitem").allInnerTexts();
