@@ -1,4 +1,4 @@
-// Saves a picture of every kind of finding, at four sizes, light and dark: `npm run gallery`, ONLY="hot_key.*dark" makes a part of them.
+// Saves a picture of each scene, at four sizes, light and dark: `npm run gallery`, ONLY="hot_key.*dark" makes a part of them.
 import { mkdirSync } from "node:fs";
 import { test } from "vitest";
 import { INCIDENTS, showApps } from "./support/apps";
