@@ -6,6 +6,7 @@ use super::openapi_document;
 use crate::{
     api::{ASSET_ROUTE, ROUTES, SIGN_IN_ROUTES, error::ErrorCode},
     config::KEYS,
+    findings::AnyKind,
     matrix::Series,
     nodes::{FoundIn, Position, Reason, Role, WarningCode},
     questions::Shape,
@@ -36,6 +37,16 @@ fn the_document_has_every_key_of_the_configuration_and_no_other() {
         .flat_map(|table| names(&tables[table]["properties"]).into_iter().map(move |key| format!("{table}.{key}")))
         .collect();
     assert_eq!(documented, KEYS.iter().map(|key| key.name.to_owned()).collect());
+}
+
+#[test]
+fn the_document_has_every_kind_of_finding_and_no_other() {
+    let (document, kinds) = (parsed(), BTreeSet::from(AnyKind::ALL.map(AnyKind::as_str)));
+    let in_answers = document["components"]["schemas"]["Finding"]["properties"]["kind"]["enum"].as_array().unwrap();
+    assert_eq!(in_answers.iter().map(|kind| kind.as_str().unwrap()).collect::<BTreeSet<_>>(), kinds);
+    let id = document["paths"]["/admin/api/v1/keyviz/report"]["parameters"][0]["schema"]["pattern"].as_str().unwrap();
+    let in_ids = id.strip_prefix("^(").unwrap().split_once(')').unwrap().0;
+    assert_eq!(in_ids.split('|').collect::<BTreeSet<_>>(), kinds);
 }
 
 #[test]

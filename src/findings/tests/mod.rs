@@ -4,6 +4,7 @@ mod apart;
 mod cluster;
 mod commands;
 mod days;
+mod documents;
 mod keys;
 mod local;
 mod nodes;
