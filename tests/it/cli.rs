@@ -47,7 +47,8 @@ fn config(text: &str) -> (TempDir, String) {
 /// A configuration with these peers.
 fn peers(addresses: &[SocketAddr]) -> String {
     let quoted: Vec<_> = addresses.iter().map(|address| format!("\"{address}\"")).collect();
-    format!("auth.mode = \"none\"\nfanout.peers = [{}]\n", quoted.join(", "))
+    // On a busy machine, the nodes of the demo need more than the default timeout.
+    format!("auth.mode = 'none'\nfanout.timeout = '1m'\nfanout.peers = [{}]\n", quoted.join(", "))
 }
 
 /// An address with a closed port.
@@ -100,7 +101,7 @@ fn demo() -> (RunningCommand, String, Vec<SocketAddr>) {
 
 /// Starts a daemon with this peer. Returns its address.
 fn daemon(peer: SocketAddr) -> (RunningCommand, SocketAddr, TempDir) {
-    let text = format!("server.listen = '127.0.0.1:0'\nfanout.timeout = '1m'\n{}", peers(&[peer]));
+    let text = format!("server.listen = '127.0.0.1:0'\n{}", peers(&[peer]));
     let (folder, path) = config(&text);
     let log = folder.path().join("log");
     let mut command = keyviz(&["run", "--config", &path]);

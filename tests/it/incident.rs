@@ -24,6 +24,8 @@ use crate::{
 };
 
 const EXPORT_PATH: &str = "/admin/api/v1/keyviz/export";
+/// On a busy machine, the nodes of the demo need more than the default timeout.
+const LONG_TIMEOUT: &str = "fanout.timeout = '1m'\n";
 
 fn cluster() -> Cluster {
     Cluster::start(Options { nodes: 2, outages: None, ..Options::default() }).unwrap()
@@ -47,7 +49,7 @@ fn a_saved_incident_is_shown_without_a_cluster() {
     let cluster = cluster();
     let [first, second] = cluster.addresses()[..] else { panic!("two nodes") };
     let local = format!("local.source = 'http'\nlocal.url = 'http://{first}'\n");
-    let daemon = DaemonProcess::start(&format!("{local}fanout.peers = ['{second}', '127.0.0.1:1']\n"));
+    let daemon = DaemonProcess::start(&format!("{local}{LONG_TIMEOUT}fanout.peers = ['{second}', '127.0.0.1:1']\n"));
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("incident.json");
     let export = daemon.command(&["export", file.to_str().unwrap(), "--from", "5m"]);
@@ -143,7 +145,7 @@ fn the_file_is_described_and_has_a_name() {
     let cluster = cluster();
     let addresses: Vec<_> = cluster.addresses().iter().map(ToString::to_string).collect();
     let peers: Vec<_> = addresses.iter().map(String::as_str).collect();
-    let daemon = Daemon::start(&config(None, &peers, ""));
+    let daemon = Daemon::start(&config(None, &peers, LONG_TIMEOUT));
     let answer = daemon.ask(&format!("{EXPORT_PATH}?from_unix_ms={}", jiff::Timestamp::now().as_millisecond() - 9_000));
     assert_eq!(answer.status, 200, "{}", answer.text());
     assert_described(EXPORT_PATH, &answer);
