@@ -28,12 +28,12 @@ WORK = HERE.parent.parent / "target" / "openapi"
 PYTHON = WORK / "venv" / "bin" / "python"
 DOCUMENT = "/admin/api/v1/keyviz/openapi.json"
 
-# In seconds. Long enough for a busy machine.
+# In seconds. With half of a slow core, an export of the demo took more than 10, and all its requests 820.
 TIMEOUT = 60
-RUN_TIMEOUT = 600
+RUN_TIMEOUT = 1200
 
 # Each run sends the same requests. Their number is limited, not the time.
-LIMITS = ["--max-examples=10", "--generation-deterministic", "--workers=1"]
+LIMITS = ["--max-examples=10", "--generation-deterministic", "--workers=1", f"--request-timeout={TIMEOUT}"]
 
 # Uses an internal module of schemathesis. This works because requirements.txt pins the version.
 VALIDATE = """
