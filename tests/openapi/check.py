@@ -33,7 +33,8 @@ TIMEOUT = 60
 RUN_TIMEOUT = 1200
 
 # Each run sends the same requests. Their number is limited, not the time.
-LIMITS = ["--max-examples=10", "--generation-deterministic", "--workers=1", f"--request-timeout={TIMEOUT}"]
+LIMITS = ["--max-examples=10", "--generation-deterministic", "--workers=1"]
+TIMEOUTS = [f"--request-timeout={TIMEOUT}", f"--max-response-time={TIMEOUT}"]
 
 # Uses an internal module of schemathesis. This works because requirements.txt pins the version.
 VALIDATE = """
@@ -116,7 +117,7 @@ def is_valid(url):
 def comparison(url, log, *options):
     """Starts schemathesis. Gives a function that waits for it, and tells whether all answers match the document."""
     schemathesis = [PYTHON, "-m", "schemathesis.cli", "--config-file", HERE / "schemathesis.toml", "--no-color"]
-    command = [*schemathesis, "run", url + DOCUMENT, "--checks=all", *LIMITS, *options]
+    command = [*schemathesis, "run", url + DOCUMENT, "--checks=all", *LIMITS, *TIMEOUTS, *options]
     environment = os.environ | {"PYTHONPATH": str(HERE), "PYTHONDONTWRITEBYTECODE": "1", "NO_PROXY": "*"}
     with log.open("w") as output:
         process = subprocess.Popen(command, cwd=WORK, env=environment, stdout=output, stderr=subprocess.STDOUT)
