@@ -17,7 +17,7 @@ export async function setRefresh(page: Page, seconds: string): Promise<void> {
 }
 
 /**
- * From now on, the page asks only when the test makes it. The reload ends a poll that may be on its way: while one is
+ * Lets the page ask only when the test makes it. The reload ends a poll that may be on its way: while one is
  * open, "Refresh now" sends nothing.
  */
 export async function stopPolls(page: Page): Promise<void> {
