@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{configuration::Active, peer_view::PeerView};
 use crate::{
     config::AuthMode,
-    nodes::Reason,
+    nodes::{Reason, Role},
     recorder::{Cause, Recording, SourceKind, SourceState},
     text::listed,
 };
@@ -44,12 +44,21 @@ impl Checked<'_> {
         let signing_key = self.signing_key();
         // Without the key, nothing is recorded, and its step sets up the metrics, too.
         let metrics = if signing_key.is_some() { [None, None] } else { [self.own_metrics(), self.other_metrics()] };
-        let first = [self.admin_listener(), self.certificates(), self.counting(), signing_key, self.hot_keys()];
-        first.into_iter().chain(metrics).chain([self.labels()]).flatten().collect()
+        let listeners = [self.own_listener(), self.other_listeners()];
+        let others = [self.certificates(), self.counting(), signing_key, self.hot_keys()];
+        listeners.into_iter().chain(others).chain(metrics).chain([self.labels()]).flatten().collect()
     }
 
-    fn admin_listener(&self) -> Option<Hint> {
-        let nodes = self.failing(|node, reason| reason == Reason::Refused && node.last_success.is_none())?;
+    /// The package's `local.url` is a guess, so nobody should restart a node because of it.
+    fn own_listener(&self) -> Option<Hint> {
+        self.failing(|node, reason| node.role == Role::Own && has_never_listened(node, reason))?;
+        let text = "There is no answer from the node on this host. If it does not run, start it again. If it runs, this takes \
+                    its address (local.url) from its command line, or names the flag that it lacks:";
+        Some(with_init(text.to_owned()))
+    }
+
+    fn other_listeners(&self) -> Option<Hint> {
+        let nodes = self.failing(|node, reason| node.role != Role::Own && has_never_listened(node, reason))?;
         // A node refuses to start with this address and no certificate.
         let step = start_with(
             "--adminEnabled --adminListen 0.0.0.0:8080 --adminTLSCertFile FILE --adminTLSKeyFile FILE",
@@ -143,6 +152,10 @@ impl Checked<'_> {
         let entries: Vec<_> = self.nodes.iter().filter(has_failed).map(|node| &node.entry).collect();
         (!entries.is_empty()).then(|| listed(&entries))
     }
+}
+
+fn has_never_listened(node: &PeerView, reason: Reason) -> bool {
+    reason == Reason::Refused && node.last_success.is_none()
 }
 
 /// `None` if there are none.

@@ -166,6 +166,18 @@ fn a_refused_token_and_metrics_that_end_need_attention() {
 }
 
 #[test]
+fn a_closed_port_is_a_case_for_init_on_this_host_and_for_flags_on_others() {
+    let daemon = DaemonProcess::start(
+        "local.source = 'http'\nlocal.url = 'http://127.0.0.1:1'\nfanout.peers = ['127.0.0.2:2']\n",
+    );
+    wait_for_status(
+        &daemon,
+        "or names the flag that it lacks: $ sudo keyviz-fanout init --write hint There is no answer from 127.0.0.2:2. If",
+    );
+    wait_for_status(&daemon, "Start the nodes with --adminEnabled --adminListen");
+}
+
+#[test]
 fn what_a_node_never_told_is_a_hint_with_its_flag_and_its_variable() {
     let ([node, _], metrics) = (nodes(5), metrics_at("127.0.0.1:0", "n1", Some("canary")));
     let error = |status, code| response(status, json!({"error": code, "message": "no"}).to_string());
