@@ -34,8 +34,8 @@ use crate::{
 
 /// Answers that can be large. Those about sessions and the configuration must never be here, because the size of a compressed answer
 /// can give away a secret in it. Errors repeat what a caller has sent, so they stay plain, too.
-const ROUTES: [&str; 7] =
-    [MATRIX_PATH, COMPARE_PATH, EXPORT_PATH, COMMANDS_PATH, SIGNALS_PATH, FINDINGS_PATH, HISTORY_PATH];
+const ROUTES: &[&str] =
+    &[MATRIX_PATH, COMPARE_PATH, EXPORT_PATH, COMMANDS_PATH, SIGNALS_PATH, FINDINGS_PATH, HISTORY_PATH];
 
 /// A smaller answer fits into one packet anyway. Bytes.
 const SMALL: usize = 1024;

@@ -56,7 +56,7 @@ pub(crate) const LOGIN_PATH: &str = "/admin/api/v1/auth/login";
 const LOGOUT_PATH: &str = "/admin/api/v1/auth/logout";
 
 /// Every route that a node gets if it mounts this app. `/` and [`SIGN_IN_ROUTES`] belong to the node.
-const ROUTES: [&str; 21] = [
+const ROUTES: &[&str] = &[
     MATRIX_PATH,
     CELL_PATH,
     COMPARE_PATH,
@@ -343,6 +343,6 @@ fn with_message(mut response: Response, not_found: String) -> Response {
 /// The route for the metrics. Unknown paths become `other`, so that callers can't add labels.
 fn route_label(path: &str) -> &'static str {
     let is_asset = path.starts_with(ASSET_ROUTE.trim_end_matches(":asset"));
-    let known = ROUTES.into_iter().chain(SIGN_IN_ROUTES).chain(["/"]).find(|known| *known == path);
+    let known = ROUTES.iter().copied().chain(SIGN_IN_ROUTES).chain(["/"]).find(|known| *known == path);
     known.or(is_asset.then_some(ASSET_ROUTE)).unwrap_or("other")
 }

@@ -84,7 +84,7 @@ const MUCH_SLOWER: Test = Test::Worsens { rise: 10.0 };
 /// Applications had up to 2% of errors that they handle themselves.
 const FAILING: Test = Test::Part { rise: 3.0, share: 0.05, of: Whole::Own(Measure::Requests) };
 
-pub(super) const RULES: [Rule; 26] = [
+pub(super) const RULES: &[Rule] = &[
     row(Kind::HotKey, Of::Key, Measure::WriteRequests, HOT, FEW_REQUESTS),
     row(Kind::HotRange, Of::Pattern, Measure::WriteRequests, HOT, FEW_REQUESTS),
     // With what nodes repeat. A quiet job queue had half of that, so its share could not double when it was flooded.
@@ -128,7 +128,7 @@ const fn row(kind: Kind, of: Of, measure: Measure, test: Test, least: f32) -> Ru
 
 /// The rules for such signals.
 pub(super) fn rules_for(of: Of, measure: Measure) -> impl Iterator<Item = Rule> {
-    RULES.into_iter().filter(move |rule| (rule.of, rule.measure) == (of, measure))
+    RULES.iter().copied().filter(move |rule| (rule.of, rule.measure) == (of, measure))
 }
 
 /// All that the rules need of the nodes' metrics.

@@ -24,7 +24,7 @@ fn names(object: &Value) -> BTreeSet<&str> {
 #[test]
 fn the_document_has_every_route_and_no_other() {
     let as_documented = |route| if route == ASSET_ROUTE { "/admin/keyviz/assets/{asset}" } else { route };
-    let routes = ROUTES.map(as_documented).into_iter().chain(SIGN_IN_ROUTES).chain(["/"]);
+    let routes = ROUTES.iter().copied().map(as_documented).chain(SIGN_IN_ROUTES).chain(["/"]);
     assert_eq!(names(&parsed()["paths"]), routes.collect());
 }
 
