@@ -44,11 +44,13 @@ const DATE_DIGITS: usize = 8;
 
 /// The recorded keys, and the writes of the same time.
 pub(super) struct OfKeys<'a> {
-    pub(super) grid: &'a Grid<'a>,
-    pub(super) groups: &'a Groups<'a>,
-    pub(super) keys: &'a Keys<'a>,
-    pub(super) earlier: &'a Earlier,
-    pub(super) is_past: bool,
+    grid: &'a Grid<'a>,
+    groups: &'a Groups<'a>,
+    keys: &'a Keys<'a>,
+    /// All requests in each window.
+    totals: Vec<f32>,
+    earlier: &'a Earlier,
+    is_past: bool,
 }
 
 /// One table of keys or patterns, ready to be searched.
@@ -59,7 +61,17 @@ struct Searched<'a> {
     measure: Measure,
 }
 
-impl OfKeys<'_> {
+impl<'a> OfKeys<'a> {
+    pub(super) fn new(
+        grid: &'a Grid<'a>,
+        groups: &'a Groups<'a>,
+        keys: &'a Keys<'a>,
+        earlier: &'a Earlier,
+        is_past: bool,
+    ) -> Self {
+        Self { grid, groups, keys, totals: totals(keys, grid), earlier, is_past }
+    }
+
     /// The findings of the keys' requests.
     pub(super) fn find(&self) -> Vec<Found> {
         self.find_in(&self.searched(self.keys))
@@ -72,14 +84,14 @@ impl OfKeys<'_> {
     }
 
     fn searched<'t>(&'t self, keys: &'t Keys<'t>) -> Searched<'t> {
-        let totals = self.totals(keys);
+        let totals = totals(keys, self.grid);
         let timeline = self.grid.timeline.clone().waking(&totals, few_requests(self.grid.timeline.seconds()));
         Searched { keys, totals, timeline, measure: Measure::WriteRequests }
     }
 
     fn find_in(&self, table: &Searched<'_>) -> Vec<Found> {
         let (keys, work, mut all) = (table.keys, table.measure == Measure::StoredWrites, Vec::new());
-        let ((singles, prefixes), totals) = (table.candidates(), self.totals(self.keys));
+        let (singles, prefixes) = table.candidates();
         for (lineage, members) in table.lineages(&singles) {
             let has = |key: &[u8]| lineage_of(key) == lineage;
             // Only requests are known of earlier days.
@@ -96,7 +108,7 @@ impl OfKeys<'_> {
                 let hottest =
                     seen.episode.columns.clone().rev().filter_map(|at| hottest_of(keys.written(at), &members));
                 let Some(key) = hottest.take(MIN_WINDOWS).max_by(|a, b| a.rate.total_cmp(&b.rate)) else { continue };
-                all.extend(self.of_key(keys.key(key.key), &totals, &seen, work.then_some(&rates)));
+                all.extend(self.of_key(keys.key(key.key), &seen, work.then_some(&rates)));
             }
         }
         // Scripts write whole structures. A part of a name, such as the first digit of all new jobs, is none.
@@ -108,7 +120,7 @@ impl OfKeys<'_> {
                 let told = self.keys.rates(&self.keys.with_prefix(prefix));
                 let subject =
                     Subject::Pattern { pattern: elastickv::group_pattern(prefix), name: elastickv::group_name(prefix) };
-                all.push(self.found(kind, &subject, (&told, &totals), &seen, work.then_some(&rates)));
+                all.push(self.found(kind, &subject, (&told, &self.totals), &seen, work.then_some(&rates)));
             }
         }
         all
@@ -143,7 +155,7 @@ impl OfKeys<'_> {
 
     /// The patterns that are above their own limits.
     pub(super) fn find_limits(&self, limits: &[Limit], patterns: Option<&Keys<'_>>) -> Vec<Found> {
-        let (timeline, totals, mut all) = (&self.grid.timeline, self.totals(self.keys), Vec::new());
+        let (timeline, mut all) = (&self.grid.timeline, Vec::new());
         for Limit { pattern, rate } in limits {
             let sums = |keys: &Keys<'_>| {
                 let has: Vec<_> =
@@ -168,17 +180,12 @@ impl OfKeys<'_> {
             };
             let limit = count(*rate);
             for seen in Watch::new(Rule::limit(kind, limit), timeline, &rates, &[]).over(&rates, None) {
-                let mut found = self.found(kind, &subject, (&rates, &totals), &seen, None);
+                let mut found = self.found(kind, &subject, (&rates, &self.totals), &seen, None);
                 (found.evidence.limit, found.evidence.is_done_before) = (Some(limit), false);
                 all.push(found);
             }
         }
         all
-    }
-
-    /// All requests in each window. Where they are not recorded, the stored writes stand for them.
-    fn totals(&self, keys: &Keys<'_>) -> Vec<f32> {
-        keys.each_window(|at| if keys.totals[at].is_nan() { self.grid.totals[at] } else { keys.totals[at] })
     }
 
     fn watch(&self, table: &Searched<'_>, of: SubjectKind, rates: &[f32], earlier: Option<Wanted<'_>>) -> Vec<Seen> {
@@ -187,11 +194,11 @@ impl OfKeys<'_> {
         rules_for(of, table.measure).flat_map(watch).collect()
     }
 
-    fn of_key(&self, key: &[u8], totals: &[f32], seen: &Seen, work: Option<&Vec<f32>>) -> Option<Found> {
+    fn of_key(&self, key: &[u8], seen: &Seen, work: Option<&Vec<f32>>) -> Option<Found> {
         let row =
             Some(self.keys.with_prefix(key)).filter(|rows| !rows.is_empty() && self.keys.key(rows.start) == key)?.start;
         let rates = self.keys.rates(&(row..row + 1));
-        Some(self.found(Kind::HotKey, &self.keys.subject(row), (&rates, totals), seen, work))
+        Some(self.found(Kind::HotKey, &self.keys.subject(row), (&rates, &self.totals), seen, work))
     }
 
     /// `rates` and `whole` are requests. `work` is what was watched, if that was something else.
@@ -247,6 +254,11 @@ impl OfKeys<'_> {
         }
         found
     }
+}
+
+/// All requests in each window. Where they are not recorded, the stored writes stand for them.
+fn totals(keys: &Keys<'_>, grid: &Grid<'_>) -> Vec<f32> {
+    keys.each_window(|at| if keys.totals[at].is_nan() { grid.totals[at] } else { keys.totals[at] })
 }
 
 /// `members` are ascending.

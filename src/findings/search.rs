@@ -92,7 +92,7 @@ impl Search {
         }
         let Some(keys) = keys else { return };
         self.knows_keys = true;
-        let of_keys = OfKeys { grid, groups, keys, earlier, is_past };
+        let of_keys = OfKeys::new(grid, groups, keys, earlier, is_past);
         let [key_writes, patterns] =
             [key_writes, patterns].map(|table| Some(Keys::new(&table.as_ref()?.into(), timeline)));
         self.found.extend(of_keys.find());
