@@ -40,9 +40,11 @@ impl Quiet {
         missing: &BTreeSet<String>,
         has_all: bool,
     ) -> Self {
+        if let Some(beginning) = beginning {
+            return Self { known: false, text: too_new(beginning) };
+        }
         let missing: Vec<_> = missing.iter().map(|node| escape(node)).collect();
         let unknown = match windows {
-            _ if beginning.is_some() => beginning.map(too_new),
             0 => Some("There is no data, so nobody knows whether something is unusual.".to_owned()),
             1..NEEDED => Some(format!(
                 "It is too early to tell: a finding needs {NEEDED} windows, and only {windows} can be compared."

@@ -12,7 +12,7 @@ use super::{
     tree,
 };
 use crate::{
-    counts::sum,
+    counts::{add_to, sum},
     elastickv::{self, Kind},
     matrix::{RowMeta, Table},
 };
@@ -113,7 +113,7 @@ impl Learner {
                 given.map(Row::Given).or(learned.map(Row::Learned)).unwrap_or(Row::Rest)
             };
             let (label, requests) = rows.entry(row).or_default();
-            *requests = requests.saturating_add(sampled.requests);
+            add_to(requests, sampled.requests);
             *label = label.or((sampled.requests > 0).then(|| elastickv::protocol(sampled.kind.as_str())));
         }
         let rows = rows.into_iter().filter(|(_, (_, requests))| *requests > 0);

@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 use crate::{
     running::{get, keyviz},
-    support::{TIMEOUT, eventually},
+    support::{LONG_TIMEOUT, TIMEOUT, eventually},
 };
 
 /// The exit code, standard output and standard error of a command.
@@ -47,8 +47,7 @@ fn config(text: &str) -> (TempDir, String) {
 /// A configuration with these peers.
 fn peers(addresses: &[SocketAddr]) -> String {
     let quoted: Vec<_> = addresses.iter().map(|address| format!("\"{address}\"")).collect();
-    // On a busy machine, the nodes of the demo need more than the default timeout.
-    format!("auth.mode = 'none'\nfanout.timeout = '1m'\nfanout.peers = [{}]\n", quoted.join(", "))
+    format!("auth.mode = 'none'\n{LONG_TIMEOUT}fanout.peers = [{}]\n", quoted.join(", "))
 }
 
 /// An address with a closed port.

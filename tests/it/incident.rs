@@ -21,11 +21,10 @@ use crate::{
     openapi::assert_described,
     running::{DaemonProcess, get, keyviz},
     stub::Stub,
+    support::LONG_TIMEOUT,
 };
 
 const EXPORT_PATH: &str = "/admin/api/v1/keyviz/export";
-/// On a busy machine, the nodes of the demo need more than the default timeout.
-const LONG_TIMEOUT: &str = "fanout.timeout = '1m'\n";
 
 fn cluster() -> Cluster {
     Cluster::start(Options { nodes: 2, outages: None, ..Options::default() }).unwrap()

@@ -13,6 +13,9 @@ use async_std::task;
 /// How long tests wait for something. Long enough for a busy machine.
 pub(crate) const TIMEOUT: Duration = Duration::from_mins(1);
 
+/// A line of a configuration. On a busy machine, the nodes of the demo need more than the default timeout.
+pub(crate) const LONG_TIMEOUT: &str = "fanout.timeout = '1m'\n";
+
 /// Calls `attempt` until it returns a value. Fails the test after [`TIMEOUT`]; `what` names the awaited thing.
 pub(crate) async fn eventually<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
     let begin = Instant::now();

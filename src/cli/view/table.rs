@@ -10,7 +10,12 @@ use super::{
     answer::{Answer, Leaders, Row},
     text::{self, clock, rate, thousands},
 };
-use crate::{counts::sum, counts::to_f64, matrix::Unit, patterns::shortened, text::escape};
+use crate::{
+    counts::{sum, to_f64},
+    matrix::Unit,
+    patterns::shortened,
+    text::escape,
+};
 
 /// How to draw the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

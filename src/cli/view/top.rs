@@ -10,8 +10,7 @@ use super::{
     text::{ago, clock, fit, rate, shorten, span, wrap},
 };
 use crate::{
-    counts::sum,
-    counts::to_f64,
+    counts::{sum, to_f64},
     findings::Advice,
     patterns::shortened,
     query::{Assessment, Findings},

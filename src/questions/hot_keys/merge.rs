@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{super::HotKeysQuery, NodeKeys, StoredKey};
 use crate::{
-    counts::sum,
+    counts::{add_to, sum},
     elastickv::{self, Kind, Load},
     findings::Shape,
     matrix::{RowMeta, Series, base64_key},
@@ -177,8 +177,8 @@ pub(crate) fn add_up<'a>(
         let noise = list.noise();
         for StoredKey { key, count } in list.keys.iter().filter(|stored| is_wanted(&stored.key)) {
             let counts = stored.entry(&key[..]).or_default();
-            counts.reported = counts.reported.saturating_add(*count);
-            counts.certain = counts.certain.saturating_add(count - noise);
+            add_to(&mut counts.reported, *count);
+            add_to(&mut counts.certain, count - noise);
         }
     }
     stored
