@@ -1,15 +1,10 @@
 /** Adds empty columns where nothing was recorded. So the time axis is true to scale, and the picture shows the gap. */
 
-import type { Ids, Matrix } from "./matrix";
+import type { Gaps, Ids, Matrix } from "./matrix";
 import { windowMs } from "./matrix";
-
-/** Column ranges. Their ends are excluded. */
-export type Gaps = [from: number, to: number][];
 
 /** A wrong clock can make a gap of years. Such a gap gets no columns. */
 const MAX_COLUMNS = 5000;
-
-export const isGap = ({ gaps }: Matrix, column: number) => gaps.some(([from, to]) => from <= column && column < to);
 
 /** How many columns from `first` to before `end` are gaps. */
 export const gapColumns = ({ gaps, columns }: Matrix, first = 0, end = columns.length) =>

@@ -3,12 +3,13 @@
  */
 
 import type { Covered } from "./coverage";
-import type { Gaps } from "./gaps";
-import { isGap } from "./gaps";
 import type { History } from "./history";
 
 export type Series = "reads" | "writes" | "read_bytes" | "write_bytes";
 export const SERIES: readonly Series[] = ["writes", "reads", "write_bytes", "read_bytes"];
+
+/** Column ranges. Their ends are excluded. */
+export type Gaps = [from: number, to: number][];
 
 /** What the rows are. The counts of keys and patterns are estimates, and those of keys are lower bounds. */
 export type By = "range" | "key" | "pattern";
@@ -304,3 +305,5 @@ export function gapMs(columns: Float64Array, share: number): number {
 
 /** A cache: each frame needs this, and sorting is slow. */
 const sortedGaps = new WeakMap<Float64Array, Float64Array>();
+
+export const isGap = ({ gaps }: Matrix, column: number) => gaps.some(([from, to]) => from <= column && column < to);

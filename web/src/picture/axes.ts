@@ -5,8 +5,8 @@ import { shortNames, without } from "../text/names";
 import { percent, unitOf } from "../text/numbers";
 import { ticks, zone } from "../text/times";
 import type { Part } from "./bands";
-import type { Frame } from "./chart";
-import { places } from "./chart";
+import type { Frame } from "./frame";
+import { places } from "./frame";
 import { LINE } from "./layout";
 import { placeOfTime, timeAt } from "./view";
 

@@ -1,8 +1,8 @@
 /** Finds what is marked in the picture: conflicts, incomplete columns and missing time. */
 
-import { isGap, runs } from "../data/gaps";
+import { runs } from "../data/gaps";
 import type { Matrix } from "../data/matrix";
-import { fullColumns, gapMs, isUnaligned, isUncounted, once, windowMs } from "../data/matrix";
+import { fullColumns, gapMs, isGap, isUnaligned, isUncounted, once, windowMs } from "../data/matrix";
 import { parentsOf, rowAt } from "../data/parents";
 
 /** A rectangle of cells. `rowEnd` and `columnEnd` are excluded. */

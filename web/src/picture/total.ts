@@ -1,11 +1,11 @@
 /** Draws all traffic over time, with the unusual part on top, and when it began. */
 
-import { isGap, runs } from "../data/gaps";
-import { expectedColumns, isUnaligned } from "../data/matrix";
+import { runs } from "../data/gaps";
+import { expectedColumns, isGap, isUnaligned } from "../data/matrix";
 import { unitOf } from "../text/numbers";
 import { write } from "./axes";
-import type { Frame } from "./chart";
-import { places } from "./chart";
+import type { Frame } from "./frame";
+import { places } from "./frame";
 import type { Rect } from "./layout";
 import { incompleteColumns } from "./marks";
 import { placeOfTime } from "./view";
@@ -77,17 +77,6 @@ function heightOf(totals: Float64Array, unusual: (column: number) => number): nu
   const busy = totals.filter(Boolean).sort();
   const [common = 0, peak = 0] = [busy[Math.floor((busy.length - 1) * 0.9)], busy.at(-1)];
   return Math.max(needed, peak > 4 * Math.max(common, needed) ? 2 * common : peak);
-}
-
-export interface Latency {
-  /** For example "SET takes". */
-  name: string;
-  /** It is the incident. */
-  isSlow: boolean;
-  /** With the end of their window. */
-  values: { time: number; value: number | null }[];
-  /** A value with its unit. */
-  text(value: number): string;
 }
 
 /** A thin line under the total: how long a command takes for clients, or how many items they scan. */

@@ -5,8 +5,7 @@
 
 import { signal } from "@preact/signals";
 import type { CellReport, HotKeys } from "../data/cause";
-import { isGap } from "../data/gaps";
-import { latestColumn, type Series, spacingMs } from "../data/matrix";
+import { isGap, latestColumn, type Series, spacingMs } from "../data/matrix";
 import type { JsonAnswer } from "../data/request";
 import { API, getJson } from "../data/request";
 import { hasHistory } from "./history";

@@ -1,11 +1,11 @@
 /** Everything that we know about one cell, as text: for the tooltip, the pinned cell and screen readers. */
 
-import { isGap } from "../data/gaps";
 import type { Matrix } from "../data/matrix";
 import {
   expectedColumns,
   fullColumns,
   idAt,
+  isGap,
   isUncounted,
   mayFill,
   SATURATED,

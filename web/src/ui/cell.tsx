@@ -1,7 +1,7 @@
 /** Everything that we know about a cell: in the tooltip, and in the panel if it is pinned. */
 
-import { isGap } from "../data/gaps";
 import type { Matrix } from "../data/matrix";
+import { isGap } from "../data/matrix";
 import { showKeysOf } from "../state/history";
 import { leaders } from "../state/leaders";
 import { isUtc } from "../state/prefs";

@@ -3,8 +3,8 @@
 import { computed, effect } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { rowAt } from "../data/parents";
-import type { Frame } from "../picture/chart";
-import { places } from "../picture/chart";
+import type { Frame } from "../picture/frame";
+import { places } from "../picture/frame";
 import { lanes } from "../state/lanes";
 import { leaders } from "../state/leaders";
 import { isUtc } from "../state/prefs";

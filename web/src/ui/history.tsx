@@ -1,8 +1,7 @@
 /** A row over time, as a line: small in a list, or large with its times. The scale is linear and begins at 0. */
 
-import { isGap } from "../data/gaps";
 import type { Matrix } from "../data/matrix";
-import { isUncounted, largestOf, windowMs } from "../data/matrix";
+import { isGap, isUncounted, largestOf, windowMs } from "../data/matrix";
 import { isUtc } from "../state/prefs";
 import { amount } from "../text/numbers";
 import { timeAmong } from "../text/times";
