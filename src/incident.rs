@@ -28,7 +28,7 @@ use serde::{
 use serde_json::{Value, value::RawValue};
 
 use crate::{
-    counts::sum,
+    counts::{add_to, sum},
     matrix::{
         By, Cells, Extras, Frame, MatrixQuery, Note, RowMeta, Series, Table, TableBuilder, keep_hottest, to_notes,
     },
@@ -273,7 +273,7 @@ impl Saved {
         let (picture, mut shown) = (Picture::new(&sums, limit), HashMap::new());
         for (row, _) in self.rows.iter().zip(&sums).filter(|(_, (_, sum))| *sum > 0) {
             let totals = shown.entry(picture.row_of(&row.meta)).or_insert_with(|| vec![0_u64; columns.len()]);
-            totals.iter_mut().zip(row.values(columns)).for_each(|(total, value)| *total = total.saturating_add(value));
+            totals.iter_mut().zip(row.values(columns)).for_each(|(total, value)| add_to(total, value));
         }
         let (mut table, marks) =
             (TableBuilder::new(self.column_unix_ms[columns.clone()].to_vec(), Vec::new()), vec![0; columns.len()]);

@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use tide::{Body, Request, Response, Server, StatusCode};
 
 use super::{
-    State, answer,
+    EXPORT_PATH, State, answer,
     error::{ApiError, ErrorCode, json},
     notes::notes,
     questions::{ask_local, context, find, find_signals, serialized},
@@ -31,9 +31,6 @@ use crate::{
     report::REPORT_PATH,
     signals::Selection,
 };
-
-/// The path of the export.
-pub(crate) const EXPORT_PATH: &str = "/admin/api/v1/keyviz/export";
 
 const ONLY_THE_CLUSTER: &str =
     "a saved incident has no data of single nodes, no hot keys, no comparisons and no reports";

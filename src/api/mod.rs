@@ -25,7 +25,7 @@ use tide::{Body, Middleware, Next, Request, Response, Server, StatusCode, http::
 
 pub use self::questions::ask_all;
 pub use crate::daemon::{Applied, Builder, Candidate, Service};
-pub(crate) use export::{EXPORT_PATH, show_saved};
+pub(crate) use export::show_saved;
 
 use crate::{
     compare::{COMPARE_PATH, ComparisonQuery},
@@ -33,8 +33,7 @@ use crate::{
     nodes::{ASKED_FOR_HEADER, AskedFor, Credentials, GUARD_HEADER, Guard, READY_PATH},
     query::{CELL_PATH, COMMANDS_PATH, FINDINGS_PATH, SIGNALS_PATH},
     questions::{CLUSTER_PATH, COUNTERS_PATH, HOT_KEYS_PATH, MATRIX_PATH, MatrixQuery, selected_nodes},
-    replication::HISTORY_PATH,
-    replication::NOTES_PATH,
+    replication::{HISTORY_PATH, NOTES_PATH},
     report::REPORT_PATH,
     signals::Selection,
 };
@@ -48,6 +47,7 @@ const PAGE_PATH_WITHOUT_SLASH: &str = "/admin/keyviz";
 /// Route of the page's files. It has no wildcard, because that would hide routes that a node adds below this path.
 const ASSET_ROUTE: &str = "/admin/keyviz/assets/:asset";
 const CONFIG_PATH: &str = "/admin/api/v1/keyviz/config";
+pub(crate) const EXPORT_PATH: &str = "/admin/api/v1/keyviz/export";
 const OPENAPI_PATH: &str = "/admin/api/v1/keyviz/openapi.json";
 const HEALTH_PATH: &str = "/admin/healthz";
 const METRICS_PATH: &str = "/metrics";

@@ -38,6 +38,7 @@ use crate::{
     query::{COMMANDS_PATH, CommandsAnswer, FINDINGS_PATH},
     questions::MATRIX_PATH,
     session::Role,
+    times::HOUR_MS,
 };
 
 /// How often new data is requested.
@@ -47,7 +48,7 @@ const PERIOD: Duration = Duration::from_secs(10);
 const WAIT: Duration = Duration::from_millis(500);
 
 /// The picture shows this time. Milliseconds.
-const SHOWN_MS: i64 = 3_600_000;
+const SHOWN_MS: i64 = HOUR_MS;
 
 /// Writes come first: only they have names and findings about single keys. Bytes read say the least.
 const ORDER: [Series; 4] = [Series::Writes, Series::Reads, Series::WriteBytes, Series::ReadBytes];

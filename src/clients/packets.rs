@@ -15,6 +15,7 @@ use pcap_file::{
 };
 
 use super::Unread;
+use crate::counts::sum;
 
 /// Room for the largest packet. Linux joins segments to 512 KiB at most.
 const BUFFER: usize = 1 << 20;
@@ -120,12 +121,12 @@ impl<F: FnMut(&Segment<'_>)> Frames<F> {
                         }
                         _ => None,
                     });
-                    dropped.insert(block.interface_id, counts.fold(0, u64::saturating_add));
+                    dropped.insert(block.interface_id, sum(counts));
                 }
                 Some(Ok(_)) => {}
             }
         };
-        self.unread.dropped_packets = dropped.into_values().fold(0, u64::saturating_add);
+        self.unread.dropped_packets = sum(dropped.into_values());
         Ok(is_whole)
     }
 

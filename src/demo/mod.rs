@@ -29,7 +29,10 @@ use self::{
     node::{Node, app},
     traffic::Traffic,
 };
-use crate::http::{ServeOptions, serve};
+use crate::{
+    http::{ServeOptions, serve},
+    times::HOUR_MS,
+};
 
 /// The length of a time window. All times in this module are milliseconds since the start of the cluster, unless their
 /// name says `unix`.
@@ -39,7 +42,7 @@ const HISTORY: i64 = 600_000;
 /// How much of it `play_past` lets a daemon record: four usual minutes, and the first three of the incident.
 const PLAYED: i64 = 420_000;
 /// How long a node keeps a window.
-const KEEP: i64 = 3_600_000;
+const KEEP: i64 = HOUR_MS;
 
 /// How often a node checks whether it has to go down or to come back.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);

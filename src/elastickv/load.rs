@@ -8,7 +8,7 @@ use super::{
     name::Kind,
     stored::{Part, Stored},
 };
-use crate::counts::to_f64;
+use crate::counts::{sum, to_f64};
 
 /// From this number of stored keys on, parts of a collection are added up even if each may be noise. In a full list of 64
 /// keys, the keys that are there by chance belong to many different collections: one `SET` leaves at most eight.
@@ -44,7 +44,7 @@ impl Load {
 
     /// How often its stored keys were written. Counts that may be only noise are left out.
     pub(crate) fn writes(&self) -> u64 {
-        self.parts.iter().map(Counts::of_many).fold(0, u64::saturating_add)
+        sum(self.parts.iter().map(Counts::of_many))
     }
 
     /// How many stored keys it has.

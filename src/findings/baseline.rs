@@ -5,7 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use super::numbers::{median, seconds, size};
+use super::{
+    episode::MIN_WINDOWS,
+    numbers::{median, seconds, size},
+};
 use crate::times::HOUR_MS;
 
 /// Fewer windows than this don't say what is usual.
@@ -42,6 +45,14 @@ pub(crate) fn typical(values: &[f32]) -> f32 {
 /// The same without the windows that are not known.
 pub(super) fn level(values: &[f32]) -> f32 {
     typical(&values.iter().copied().filter(|value| !value.is_nan()).collect::<Vec<_>>())
+}
+
+/// The highest level that was held for some minutes. One window alone says nothing about what a cluster can bear.
+pub(super) fn peak(values: &[f32], step_ms: i64) -> f32 {
+    /// Old columns of the history are so wide.
+    const WIDE_MS: i64 = 600_000;
+    let held = values.windows(if step_ms >= WIDE_MS { 1 } else { MIN_WINDOWS.min(values.len()).max(1) });
+    held.map(|some| some.iter().copied().fold(f32::NAN, f32::min)).fold(0.0, f32::max)
 }
 
 /// Learns the baseline of one signal, window by window.

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::{episode::MIN_WINDOWS, timeline::Timeline};
+use super::timeline::Timeline;
 
 /// The value in each known window.
 #[derive(Clone, Debug, Default)]
@@ -55,12 +55,4 @@ impl Curve {
         rates.sort_by(f64::total_cmp);
         rates.get(rates.len().saturating_sub(1) / 2).copied().unwrap_or_default()
     }
-}
-
-/// The highest level that was held for some minutes. One window alone says nothing about what a cluster can bear.
-pub(super) fn peak(values: &[f32], step_ms: i64) -> f32 {
-    /// Old columns of the history are so wide.
-    const WIDE_MS: i64 = 600_000;
-    let held = values.windows(if step_ms >= WIDE_MS { 1 } else { MIN_WINDOWS.min(values.len()).max(1) });
-    held.map(|some| some.iter().copied().fold(f32::NAN, f32::min)).fold(0.0, f32::max)
 }

@@ -4,8 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use super::{
-    baseline::{Pair, level, typical},
-    curve::peak,
+    baseline::{Pair, level, peak, typical},
     numbers::{count, seconds},
 };
 use crate::{

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Advice, Severity, Shape,
-    baseline::typical,
-    curve::{Curve, peak},
+    baseline::{peak, typical},
+    curve::Curve,
     episode::End,
     kind::AnyKind,
     numbers::{median, size},

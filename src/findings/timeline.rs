@@ -3,11 +3,12 @@
 use std::ops::Range;
 
 use super::{Traffic, baseline::MIN_MEMORY, numbers::seconds};
+use crate::times::HOUR_MS;
 
 /// How many preceding windows make up what is usual. Traffic changes with the time of day, so they must not be older
 /// than [`MEMORY_MS`].
 const MEMORY: i64 = 30;
-const MEMORY_MS: i64 = 3_600_000;
+const MEMORY_MS: i64 = HOUR_MS;
 /// How many of the newest windows can be incomplete because some nodes have not sent theirs yet.
 const MAX_LATE: usize = 2;
 

@@ -14,9 +14,9 @@ use std::{
 use rusqlite::params;
 
 use super::{
-    MAX_STEP_MS, TIMES,
+    COLUMNS_PER_PART, MAX_STEP_MS, TIMES,
     codec::{self, Packed},
-    file::{COLUMNS_PER_PART, Counted, HistoryError, Store, Stored, Writer},
+    file::{Counted, HistoryError, Store, Stored, Writer},
     keys::{KeyCounts, counts_stored_writes},
     leaders::Leader,
     nodes::{Event, Recorded, Roster},
@@ -27,13 +27,14 @@ use crate::{
     merge::{Merge, MergeInput},
     nodes::LATEST_MS,
     patterns::Picture,
+    times::DAY_MS,
 };
 
 /// Most columns of an answer. For a longer time, the columns are wider.
 const MAX_COLUMNS: i64 = 4320;
 
 /// Without a start, an answer covers this time before its newest column. Milliseconds.
-const DEFAULT_RANGE_MS: i64 = 24 * 3_600_000;
+const DEFAULT_RANGE_MS: i64 = DAY_MS;
 
 /// How many columns become one in a long range. All are divisors of [`COLUMNS_PER_PART`], so that a wide column never
 /// needs two parts.
@@ -352,7 +353,7 @@ impl Store {
             let id = range.get(0)?;
             if let Some(count) = stored.get(&id) {
                 let (sum, ids) = sums.entry(range.get(1)?).or_default();
-                *sum = sum.saturating_add(*count);
+                add_to(sum, *count);
                 ids.push(id);
             }
         }

@@ -12,7 +12,7 @@ use pco::{
 use rusqlite::Connection;
 use serde::{Deserialize, Serialize};
 
-use super::{TIMES, file::COLUMNS_PER_PART};
+use super::{COLUMNS_PER_PART, TIMES};
 use crate::{
     counts::sum,
     matrix::{RowMeta, Table, base64_key},

@@ -20,6 +20,7 @@ use super::{
     upkeep::Group,
 };
 use crate::{
+    counts::add_to,
     matrix::{RowMeta, Table},
     node_metrics::MAX_PAUSE,
     nodes::{Clock, Node},
@@ -91,7 +92,7 @@ impl Store {
             let Some(counted) = Counted::parse(&series) else { continue };
             let (all, total) = groups.entry(Group::of(counted, first_ms, step_ms)).or_default();
             all.extend(serde_json::from_str::<Vec<Run>>(&runs).map_err(Unreadable::from)?);
-            *total = total.saturating_add(part.get::<_, i64>(4)?.unsigned_abs());
+            add_to(total, part.get::<_, i64>(4)?.unsigned_abs());
         }
         Ok(Inventory {
             nodes: self.recorded(Counted::Writes)?,

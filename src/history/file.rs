@@ -15,7 +15,7 @@ use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension, TransactionB
 use url::Url;
 
 use super::{
-    MIN_FREE, TIMES,
+    COLUMNS_PER_PART, MIN_FREE, TIMES,
     codec::{Packed, Unreadable},
     ranges::Ranges,
     retention::Retention,
@@ -32,9 +32,6 @@ use crate::{
 const VERSION: i64 = 1;
 
 const FILE: &str = "history.db";
-
-/// How many columns a part can have.
-pub(super) const COLUMNS_PER_PART: i64 = 60;
 
 words! {
     /// What a part of the history counts.

@@ -45,6 +45,8 @@ use std::{
 
 use async_std::task;
 
+use crate::times::DAY_MS;
+
 pub(crate) use answer::{Answer, Live, Rows, Wanted};
 pub(crate) use copies::{Copied, Members, Taken};
 pub(crate) use file::{Counted, HistoryError, Store, file_size};
@@ -62,8 +64,11 @@ pub(crate) use upkeep::Group;
 /// milliseconds.
 pub(crate) const TIMES: Range<i64> = 0..1 << 50;
 
+/// How many columns a part can have.
+const COLUMNS_PER_PART: i64 = 60;
+
 /// Wider windows are not recorded. Milliseconds.
-pub(crate) const MAX_STEP_MS: i64 = 24 * 3_600_000;
+pub(crate) const MAX_STEP_MS: i64 = DAY_MS;
 
 /// The memory for a cell while it is added up, and later as JSON.
 pub(crate) const BYTES_PER_CELL: u64 = 32;

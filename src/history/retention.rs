@@ -9,8 +9,8 @@ use rusqlite::{Connection, OptionalExtension, params};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    TIMES,
-    file::{self, COLUMNS_PER_PART, HistoryError, Store},
+    COLUMNS_PER_PART, TIMES,
+    file::{self, HistoryError, Store},
     notes,
     space::is_disk_full,
 };

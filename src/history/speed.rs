@@ -13,10 +13,10 @@ use crate::{
     config,
     matrix::{Extras, Frame, Note, RowMeta, Series, Table},
     nodes::Clock,
+    times::MINUTE_MS,
 };
 
 const START: i64 = 1_795_392_000_000;
-const MINUTE_MS: i64 = 60_000;
 const DAY: i64 = 24 * 60;
 /// After all windows.
 const END: i64 = START + 31 * DAY * MINUTE_MS;

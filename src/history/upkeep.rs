@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, fmt};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    MAX_STEP_MS, TIMES,
-    file::{COLUMNS_PER_PART, Counted, HistoryError, Store, Stored, Writer},
+    COLUMNS_PER_PART, MAX_STEP_MS, TIMES,
+    file::{Counted, HistoryError, Store, Stored, Writer},
     keys::KeyCounts,
 };
 use crate::{

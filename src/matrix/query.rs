@@ -5,7 +5,7 @@ use std::{fmt, str::FromStr};
 use url::form_urlencoded;
 
 use super::{Series, UnknownSeries};
-use crate::elastickv::RAW_KEYS;
+use crate::{elastickv::RAW_KEYS, times::HOUR_MS};
 
 /// Maximum number of rows in an answer, of this daemon and of all nodes.
 pub const MAX_ROWS: usize = 1024;
@@ -181,7 +181,7 @@ pub struct NodeQuery {
 }
 
 /// How much the range is extended on both sides for a node whose step is not known yet.
-const UNKNOWN_STEP_MARGIN_MS: i64 = 3_600_000;
+const UNKNOWN_STEP_MARGIN_MS: i64 = HOUR_MS;
 
 impl NodeQuery {
     /// A question that costs a node almost nothing: one row, and a time range of one millisecond in 1970.

@@ -18,7 +18,10 @@ use super::{
     cell::CellMerger,
     columns::{Plan, Source},
 };
-use crate::matrix::{Cells, Identities, Note, Row, RowMeta, Series};
+use crate::{
+    counts::add_to,
+    matrix::{Cells, Identities, Note, Row, RowMeta, Series},
+};
 
 /// Merges one row after the other. All rows use the same memory.
 pub(super) struct RowMerger<'a> {
@@ -280,7 +283,7 @@ impl Span {
     fn add(self, counts: &[u64], sums: &mut [u64]) {
         let counts = &counts[self.from..][..self.len];
         for (sum, &count) in sums[self.to..][..self.len].iter_mut().zip(counts) {
-            *sum = sum.saturating_add(count);
+            add_to(sum, count);
         }
     }
 

@@ -11,10 +11,11 @@ use super::{
     node::{Known, Node},
     snapshot::Snapshot,
 };
+use crate::times::HOUR_MS;
 
 /// Clocks that differ by less are taken as they are. Almost all differ by some milliseconds, and we can't measure that well
 /// enough to correct it. Milliseconds.
-pub(crate) const TOLERANCE_MS: i64 = 3_600_000;
+pub(crate) const TOLERANCE_MS: i64 = HOUR_MS;
 
 /// A column that ends so much later than now, and more than two columns later, has a wrong time. Milliseconds.
 pub(crate) const LATEST_MS: i64 = 60_000;

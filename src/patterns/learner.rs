@@ -15,13 +15,14 @@ use crate::{
     counts::{add_to, sum},
     elastickv::{self, Kind},
     matrix::{RowMeta, Table},
+    times::MINUTE_MS,
 };
 
 /// Most patterns that are learned. An answer has 30 rows, and this leaves room for those that are busy at other times of the day.
 pub(super) const MAX_PATTERNS: usize = 256;
 
 /// If there is no room for a new pattern, it replaces one that has had no keys for so long. Milliseconds.
-const IDLE_MS: i64 = 10 * 60_000;
+const IDLE_MS: i64 = 10 * MINUTE_MS;
 
 /// Above so many sightings, all are halved. So old keys are forgotten, and the shapes need a few megabytes at most.
 const MAX_SIGHTINGS: usize = 16_384;

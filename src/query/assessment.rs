@@ -9,16 +9,16 @@ use serde::{
 };
 use serde_json::Value;
 
-use super::FindingsQuery;
 use crate::{
     findings::{self, AnyKind, Baselines, Finding, Found, Habit, Quiet, Returning, converted, released},
     history::{Event, NodeEventKind},
     matrix::Series,
     signals::Subject,
+    times::HOUR_MS,
 };
 
 /// Restarts are news for this time. Milliseconds.
-const NEWS_MS: i64 = 3_600_000;
+const NEWS_MS: i64 = HOUR_MS;
 
 /// The answer as JSON.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -69,11 +69,16 @@ pub struct Restarts {
 
 impl Restarts {
     /// From what happened to nodes, the oldest first.
-    pub(super) fn new(events: &[Event], query: &FindingsQuery, now_ms: i64) -> Option<Self> {
+    pub(super) fn new(
+        events: &[Event],
+        from_unix_ms: Option<i64>,
+        to_unix_ms: Option<i64>,
+        now_ms: i64,
+    ) -> Option<Self> {
         /// So many are named.
         const MOST: usize = 3;
-        let to = query.to_unix_ms.unwrap_or(i64::MAX);
-        let from = query.from_unix_ms.unwrap_or_else(|| to.min(now_ms).saturating_sub(NEWS_MS));
+        let to = to_unix_ms.unwrap_or(i64::MAX);
+        let from = from_unix_ms.unwrap_or_else(|| to.min(now_ms).saturating_sub(NEWS_MS));
         let is_wanted = |event: &&Event| event.what == NodeEventKind::Restarted && (from..to).contains(&event.unix_ms);
         let since_unix_ms = events.iter().rfind(is_wanted)?.unix_ms;
         let nodes: BTreeSet<_> = events.iter().filter(is_wanted).map(|event| event.node.clone()).collect();
@@ -213,8 +218,7 @@ mod tests {
         let events: Vec<_> = [(10, "n9"), (100, "n2"), (110, "n1"), (119, "n2")].iter().map(restart).collect();
         let named = |events: &[Event], from: Option<i64>, to: Option<i64>| {
             let [from_unix_ms, to_unix_ms] = [from, to].map(|minute| minute.map(|minute| minute * MINUTE));
-            let query = FindingsQuery { from_unix_ms, to_unix_ms, series: None };
-            Restarts::new(events, &query, 120 * MINUTE).map(|restarts| restarts.summary)
+            Restarts::new(events, from_unix_ms, to_unix_ms, 120 * MINUTE).map(|restarts| restarts.summary)
         };
         let both = "n1, n2 restarted, the last one at 01:59 UTC";
         assert_eq!(named(&events, None, None).as_deref(), Some(both));

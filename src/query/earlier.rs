@@ -10,11 +10,11 @@ use crate::{
     history::{Counted, History, Wanted},
     matrix::{MAX_ROWS, Series},
     nodes::Context,
-    times::DAY_MS,
+    times::{DAY_MS, HOUR_MS},
 };
 
 /// A day is read again after this time, because copies from other daemons may have filled its gaps. Milliseconds.
-const KEPT_MS: i64 = 6 * 3_600_000;
+const KEPT_MS: i64 = 6 * HOUR_MS;
 /// So many days are kept: those of a search through a month, and of the newest one. A day with 1,024 busy rows takes 0.6 MB.
 const MAX_DAYS: usize = 48;
 /// So many keys and patterns of each day are read. Others had too little of any window to be hot.

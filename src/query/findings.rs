@@ -27,7 +27,7 @@ use crate::{
         cluster::{raft_groups, raft_ports},
         cluster_matrix,
     },
-    times::DAY_MS,
+    times::{DAY_MS, HOUR_MS},
 };
 
 /// The path of the findings.
@@ -35,7 +35,7 @@ pub const FINDINGS_PATH: &str = "/admin/api/v1/keyviz/findings";
 
 /// This time before and after the wanted range is looked at, too. So it is known what is usual, and what has ended.
 /// Milliseconds.
-const AROUND_MS: i64 = 6 * 3_600_000;
+const AROUND_MS: i64 = 6 * HOUR_MS;
 
 /// A caller's query for findings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -225,7 +225,7 @@ impl Asking {
             hottest: self.hottest,
             returning,
             missing_nodes: self.missing_nodes,
-            restarts: Restarts::new(&self.events, &self.query, now_ms),
+            restarts: Restarts::new(&self.events, self.query.from_unix_ms, self.query.to_unix_ms, now_ms),
             quiet: Some(quiet),
             baselines: Some(baselines),
         }

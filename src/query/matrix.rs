@@ -20,6 +20,7 @@ use crate::{
             EachMatrix, NodeMatrix, correct_times, expected_step_ms, leave_out_recorded, start_of_new, take_inputs,
         },
     },
+    times::DAY_MS,
 };
 
 /// Why there is no answer.
@@ -58,7 +59,7 @@ pub(crate) enum Asked {
 }
 
 /// Nodes keep windows for so long by default, milliseconds.
-const NODES_KEEP_MS: i64 = 24 * 3_600_000;
+const NODES_KEEP_MS: i64 = DAY_MS;
 
 /// The answer to `query` as JSON.
 pub(crate) async fn recorded_matrix(

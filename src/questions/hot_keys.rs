@@ -20,6 +20,7 @@ use super::{ClusterMatrix, HotKeysQuery, MatrixQuery, RowName, cluster_matrix, n
 use crate::{
     matrix::{RowMeta, Series, base64_key},
     nodes::{Caller, Context, Failure, FanoutBlock, Likeness, Memory, Node, Question, Reason, Reply},
+    times::MINUTE_MS,
 };
 
 /// The path of the hot keys, on this daemon and on all nodes.
@@ -72,7 +73,7 @@ pub async fn hot_keys(context: &Context, caller: &Arc<Caller>, query: HotKeysQue
 }
 
 /// How long ago a node may have counted something in a row. If its windows are longer than that, two windows.
-const LATELY_MS: i64 = 15 * 60_000;
+const LATELY_MS: i64 = 15 * MINUTE_MS;
 
 /// Where a row begins and ends: only the matrix says this. `None` if no node has counted anything there lately.
 ///

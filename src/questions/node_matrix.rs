@@ -19,6 +19,7 @@ use crate::{
         Answers, Clock, Context, Failure, GUARD_HEADER, Likeness, Memory, Node, Question, Reason, Reply, Route, Routes,
         Sink, Snapshot, TOLERANCE_MS,
     },
+    times::MINUTE_MS,
 };
 
 /// Each node is asked for this many rows, even if the caller wants fewer. A row can have few requests on each node, but
@@ -229,7 +230,7 @@ pub(crate) const KEYVIZ_DISABLED: &str = "keyviz_disabled";
 /// `--keyvizLabelsEnabled`.
 pub(crate) async fn lacks_labels(context: &Context) -> bool {
     /// Several windows, so that a pause of the clients does not matter. Milliseconds.
-    const LATELY_MS: i64 = 10 * 60_000;
+    const LATELY_MS: i64 = 10 * MINUTE_MS;
     /// More than one, because with labels, what nodes write for themselves has a row without one.
     const ROWS: usize = 4;
     let from_unix_ms = Some(context.snapshot.clock().now_ms().saturating_sub(LATELY_MS));

@@ -168,7 +168,7 @@ fn owners(lists: &[(RowName, Vec<NodeKeys>)]) -> HashMap<Cow<'_, [u8]>, Owner> {
             let owner = owners.entry(stored.owner.clone()).or_default();
             owner.load.add(&stored, counts.reported, counts.certain);
             match owner.rows.iter_mut().find(|(_, id, label)| (*id, label) == (row.route_id, &row.label)) {
-                Some((writes, ..)) => *writes = writes.saturating_add(counts.reported),
+                Some((writes, ..)) => add_to(writes, counts.reported),
                 None => owner.rows.push((counts.reported, row.route_id, row.label.clone())),
             }
         }

@@ -6,6 +6,7 @@ use std::{collections::HashMap, ops::Range};
 use crate::{
     counts::to_f64,
     elastickv::{Metrics, Totals},
+    times::DAY_MS,
 };
 
 /// The newest window of a node lies within the two pauses between three readings.
@@ -13,7 +14,7 @@ const KEPT: usize = 3;
 /// Between readings that are more windows apart, nobody knows when the requests were made.
 const MAX_PAUSE: i64 = 3;
 /// A node that has not answered for this time is forgotten. Milliseconds.
-const FORGET_MS: i64 = 24 * 3_600_000;
+const FORGET_MS: i64 = DAY_MS;
 
 /// By the id of the node: when it answered by the cluster's clock, and its requests since its start. The newest one is last.
 #[derive(Clone, Debug, Default)]

@@ -18,6 +18,7 @@ use crate::{
     config::host_and_port,
     nodes::{AskedFor, Caller, Endpoint, INSTANCE_HEADER, Node, Own, Snapshot},
     session::Role,
+    times::HOUR_MS,
 };
 
 /// How many daemons record.
@@ -33,7 +34,7 @@ pub(crate) const RECORDED_HEADER: &str = "X-Keyviz-Recorded-Ms";
 pub(crate) const HISTORY_HEADER: &str = "X-Keyviz-Has-History";
 
 /// A daemon that records itself asks another one only if that one's history is longer by this. Milliseconds.
-const MARGIN_MS: i64 = 3_600_000;
+const MARGIN_MS: i64 = HOUR_MS;
 
 /// Daemons in the order of their nodes' ids. `None` is this one.
 #[derive(Debug, Default)]

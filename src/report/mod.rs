@@ -20,14 +20,14 @@ use crate::{
     questions::NoMatrix,
     signals::Subject,
     text::escape,
-    times::DAY_MS,
+    times::{DAY_MS, HOUR_MS, MINUTE_MS},
 };
 
 /// The path of the report.
 pub(crate) const REPORT_PATH: &str = "/admin/api/v1/keyviz/report";
 
 /// The start of a finding can move a little: when a slow node reports, or when the history has made its windows longer.
-const SHIFT_MS: i64 = 20 * 60_000;
+const SHIFT_MS: i64 = 20 * MINUTE_MS;
 
 /// Which finding to report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -131,7 +131,7 @@ pub(crate) async fn report(
 ) -> Result<String, NoMatrix> {
     /// How many windows before and after the finding are told at least.
     const AROUND: i64 = 15;
-    const MAX_AROUND_MS: i64 = 2 * 3_600_000;
+    const MAX_AROUND_MS: i64 = 2 * HOUR_MS;
     let now_ms = context.snapshot.clock().now_ms();
     let step_ms = all.step_ms.unwrap_or(60_000);
     let until = finding.until_unix_ms.unwrap_or(now_ms);

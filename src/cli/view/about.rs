@@ -4,10 +4,16 @@ use std::ops::Range;
 
 use serde::Deserialize;
 
-use super::{Answer, text::instant};
+use super::{
+    Answer,
+    answer::warnings_with,
+    text::{instant, thousands},
+};
 use crate::{
     matrix::{Series, Unit},
+    nodes::FanoutBlock,
     query::Coverage,
+    text::escape,
 };
 
 #[derive(Debug, Default, Deserialize)]
@@ -72,3 +78,26 @@ impl About {
 
 /// Marks a row that is only estimated, among measured ones.
 pub(super) const ESTIMATE: (char, &str) = ('~', "only an estimate: nodes have no metrics for S3, SQS and raw keys");
+
+impl Answer {
+    /// The lines above a view: what is shown, and what is missing or wrong.
+    pub(super) fn summary(&self, about: &About) -> Vec<String> {
+        let coverage = &about.coverage;
+        let view = match (&self.fanout, coverage.count()) {
+            // Nobody is asked about times that are recorded completely.
+            (Some(FanoutBlock { expected: 0, .. }), None) => "cluster view, from the history".to_owned(),
+            (Some(FanoutBlock { expected: 0, .. }), Some(count)) => format!("cluster view ({count}, from the history)"),
+            (Some(_), Some(count)) => format!("cluster view ({count})"),
+            (Some(FanoutBlock { responded, expected, .. }), None) => {
+                format!("cluster view ({responded} of {expected} nodes)")
+            }
+            (None, _) => "one node's own view".to_owned(),
+        };
+        let (rows, columns, max) = (self.rows.len(), self.column_unix_ms.len(), thousands(&self.max()));
+        let series = escape(&self.series);
+        let headline = format!("{rows} rows × {columns} columns · series {series} · max = {max} · {view}");
+        let meaning = about.meaning(self, 0..columns).map(str::to_owned);
+        let lines = [headline].into_iter().chain(meaning).chain(warnings_with(self, coverage));
+        lines.chain(about.notes()).chain(self.shared_prefix().legend()).collect()
+    }
+}

@@ -6,10 +6,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
-use super::{
-    About,
-    text::{clock, instant, plural, thousands, unlisted},
-};
+use super::text::{clock, instant, plural, unlisted};
 use crate::{
     counts::sum,
     elastickv::{PATTERN_ROW, Place, REST_ROW},
@@ -177,27 +174,6 @@ impl Answer {
     pub fn last_complete(&self) -> Option<usize> {
         let columns = self.column_unix_ms.len();
         (0..columns).rev().find(|column| self.is_complete(*column)).or(columns.checked_sub(1))
-    }
-
-    /// The lines above a view: what is shown, and what is missing or wrong.
-    pub(super) fn summary(&self, about: &About) -> Vec<String> {
-        let coverage = &about.coverage;
-        let view = match (&self.fanout, coverage.count()) {
-            // Nobody is asked about times that are recorded completely.
-            (Some(FanoutBlock { expected: 0, .. }), None) => "cluster view, from the history".to_owned(),
-            (Some(FanoutBlock { expected: 0, .. }), Some(count)) => format!("cluster view ({count}, from the history)"),
-            (Some(_), Some(count)) => format!("cluster view ({count})"),
-            (Some(FanoutBlock { responded, expected, .. }), None) => {
-                format!("cluster view ({responded} of {expected} nodes)")
-            }
-            (None, _) => "one node's own view".to_owned(),
-        };
-        let (rows, columns, max) = (self.rows.len(), self.column_unix_ms.len(), thousands(&self.max()));
-        let series = escape(&self.series);
-        let headline = format!("{rows} rows × {columns} columns · series {series} · max = {max} · {view}");
-        let meaning = about.meaning(self, 0..columns).map(str::to_owned);
-        let lines = [headline].into_iter().chain(meaning).chain(warnings_with(self, coverage));
-        lines.chain(about.notes()).chain(self.shared_prefix().legend()).collect()
     }
 
     /// Whether the rows are keys or patterns. Unlike ranges, neighbours then have nothing to do with each other.
