@@ -15,6 +15,7 @@ use self::{
     bodies::{matrix, mutation, spaced},
     oracle::{compare, decode_slowly},
 };
+use crate::seeds::seeds;
 
 proptest! {
     #[test]
@@ -66,6 +67,13 @@ fn with_row(row: &str) -> String {
 fn refusal(body: impl AsRef<[u8]>) -> String {
     compare(body.as_ref(), Series::Writes);
     decode(body.as_ref(), Series::Writes).map_or_else(|error| error.to_string(), |_| "accepted".into())
+}
+
+#[test]
+fn all_seeds_agree_with_the_oracle() {
+    for body in seeds("decode") {
+        compare(&body, Series::Writes);
+    }
 }
 
 #[test]
