@@ -3,6 +3,8 @@ FROM docker.io/library/rust:1.95-bookworm AS build
 RUN apt-get update && apt-get install --yes --no-install-recommends musl-tools python3
 WORKDIR /src
 COPY . .
+# For `--version`. The build does not get the folder `.git`.
+ARG KEYVIZ_FANOUT_COMMIT
 RUN make image
 
 FROM scratch
