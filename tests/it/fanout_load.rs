@@ -191,13 +191,13 @@ fn zeros(bytes: usize) -> String {
 #[test]
 fn the_process_stays_within_its_memory_budget() {
     const BUDGET_MIB: usize = 64;
-    // Enough to need four times the budget. They wait for each other, so more would take minutes on a busy machine.
+    // Enough to need four times the budget. They wait for each other: 25 s on an idle slow core, and minutes beside other tests.
     const CALLERS: usize = 12;
     // Decoded, an answer needs four times as much memory as it has bytes. All clients ask at the same time.
     let nodes = [1, 2, 3].map(|number| Stub::with_script(&format!("n{number}"), ok_json(zeros(2 << 20))));
     let peers = nodes.each_ref().map(Stub::name);
     let daemon = DaemonProcess::start(&format!(
-        "fanout.peers = {peers:?}\nfanout.timeout = '2m'\nfanout.connect_timeout = '1m'\n\
+        "fanout.peers = {peers:?}\nfanout.timeout = '5m'\nfanout.connect_timeout = '1m'\n\
          fanout.memory_budget = '{BUDGET_MIB}MiB'"
     ));
     let asked: Vec<_> = (1..=CALLERS).map(|rows| request(daemon.address, rows)).collect();
@@ -214,7 +214,7 @@ fn the_process_stays_within_its_memory_budget() {
 /// Sends a request on a new connection.
 fn request(address: SocketAddr, rows: usize) -> TcpStream {
     let mut client = TcpStream::connect(address).unwrap();
-    client.set_read_timeout(Some(Duration::from_mins(2))).unwrap();
+    client.set_read_timeout(Some(Duration::from_mins(6))).unwrap();
     let head = format!("GET {MATRIX_PATH}?rows={rows} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
     client.write_all(head.as_bytes()).unwrap();
     client

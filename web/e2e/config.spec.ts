@@ -136,11 +136,11 @@ test("if the daemon does not answer any more, its configuration is not called ac
   await page.getByText("active", { exact: true }).waitFor();
   const held: Route[] = [];
   await page.context().route("**/keyviz/config", (route) => void held.push(route));
-  await page.getByText("was active", { exact: true }).waitFor({ timeout: 40_000 });
+  await page.getByText("was active", { exact: true }).waitFor();
   await page.getByRole("alert").filter({ hasText: "The daemon has not answered yet" }).waitFor();
   expect(held.length, "one request at a time").toBeLessThan(4);
   await page.context().unroute("**/keyviz/config");
-  await page.getByText("active", { exact: true }).waitFor({ timeout: 40_000 });
+  await page.getByText("active", { exact: true }).waitFor();
 });
 
 test("Esc does not unpin the cell of the heat map", async () => {

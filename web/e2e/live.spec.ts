@@ -29,8 +29,8 @@ describe("the demo", () => {
   });
   afterAll(() => demo?.stop());
 
-  /** On a busy machine, even all nodes can miss the deadline. Then the page asks again after 10 s. */
-  const drawn = (page: Page) => page.getByText(/cluster view \([1-3] of 3 nodes\)/).waitFor({ timeout: 40_000 });
+  /** On a busy machine, even all nodes can miss the deadline, several times. Then the page asks again after 10 s. */
+  const drawn = (page: Page) => page.getByText(/cluster view \([1-3] of 3 nodes\)/).waitFor({ timeout: 180_000 });
 
   test("is drawn again after each poll. Polls ask only for the newest columns, and the zoom stays", async () => {
     watched = await open(browser, demo.url);
@@ -51,7 +51,7 @@ describe("the demo", () => {
     const before = zoom();
     await setRefresh(page, "5");
     const newest = () => asked.filter((query) => Number(query.get("from_unix_ms")) > Date.now() - 120_000);
-    await expect.poll(() => newest().length, { timeout: 40_000 }).toBeGreaterThan(1);
+    await expect.poll(() => newest().length).toBeGreaterThan(1);
     expect(asked[0].get("from_unix_ms")).toBeNull();
     expect(zoom()).toBe(before);
   });

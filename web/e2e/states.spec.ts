@@ -241,7 +241,7 @@ describe("a picture with something wrong", () => {
     await page.context().route("**/keyviz/matrix?*", (route) => void held.push(route));
     await refresh(page);
     const banner = page.getByRole("region", { name: "Stale picture" });
-    await banner.getByText("The daemon has not answered yet.").waitFor({ timeout: 30_000 });
+    await banner.getByText("The daemon has not answered yet.").waitFor();
     await expect.poll(() => held.length).toBe(2);
     await refresh(page);
     await expect.poll(() => held.length, { message: "“Refresh now” sends the request again at once" }).toBe(3);
