@@ -17,7 +17,7 @@ use keyviz_fanout::questions::MATRIX_PATH;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use super::fault::Fault;
+use super::{fault::Fault, load::PAUSE};
 use crate::{
     daemon::sample,
     running::{DaemonProcess, Usage, config_text, get},
@@ -137,7 +137,7 @@ impl Load {
                 while !over.load(Ordering::Relaxed) {
                     let _open = gate.read().unwrap();
                     statuses.push(get(address, MATRIX_PATH, "").map_or(0, |answer| answer.status));
-                    thread::sleep(Duration::from_millis(5));
+                    thread::sleep(PAUSE);
                 }
                 statuses
             })
