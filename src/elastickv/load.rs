@@ -1,14 +1,13 @@
-//! How often clients wrote something, estimated from the counts of its stored keys.
+//! The counts of the stored keys that belong to one thing that clients wrote. `estimate` makes requests of them.
 //!
 //! What nodes count for one request was measured on a real cluster, for each command (`docs/what-nodes-count.md` has the
-//! table). It is between 1 (`INCR`) and 12 (`SET` with a time to live). So there is one stored key, or one sum of them,
-//! for each type that grows by one with each request.
+//! table). It is between 1 (`INCR`) and 12 (`SET` with a time to live).
 
 use super::{
     name::Kind,
     stored::{Part, Stored},
 };
-use crate::counts::{sum, to_f64};
+use crate::counts::{add_to, sum, to_f64};
 
 /// From this number of stored keys on, parts of a collection are added up even if each may be noise. In a full list of 64
 /// keys, the keys that are there by chance belong to many different collections: one `SET` leaves at most eight.
@@ -36,15 +35,15 @@ impl Load {
     /// Adds the counts of one stored key.
     pub(crate) fn add(&mut self, stored: &Stored<'_>, reported: u64, certain: u64) {
         let counts = &mut self.parts[stored.part as usize];
-        counts.reported = counts.reported.saturating_add(reported);
-        counts.certain = counts.certain.saturating_add(certain);
+        add_to(&mut counts.reported, reported);
+        add_to(&mut counts.certain, certain);
         counts.stored_keys += 1;
         counts.noise += to_f64(reported.saturating_sub(certain)).powi(2);
     }
 
     /// How often its stored keys were written. Counts that may be only noise are left out.
     pub(crate) fn writes(&self) -> u64 {
-        sum(self.parts.iter().map(Counts::of_many))
+        sum(self.parts.iter().map(Counts::without_noise))
     }
 
     /// How many stored keys it has.
@@ -52,60 +51,9 @@ impl Load {
         self.parts.iter().map(|counts| counts.stored_keys).sum()
     }
 
-    /// How often clients wrote this, and what it is. Counts that may be only noise are left out.
-    pub(crate) fn requests(&self) -> (u64, Kind) {
-        self.estimate(|counts| counts.certain, Counts::of_many)
-    }
-
-    /// The same with all noise. It is too high or too low for a single thing, but right for the sum of all.
-    pub(crate) fn requests_with_noise(&self) -> (u64, Kind) {
-        self.estimate(|counts| counts.reported, |parts| parts.reported)
-    }
-
-    /// `SET` writes all of these once. Other commands write one or two of them, which the median ignores.
-    fn sets(one: impl Fn(Part) -> u64) -> u64 {
-        median([Part::HashFence, Part::ListFence, Part::SetFence, Part::SortedSetFence, Part::ListHead].map(one))
-    }
-
-    fn strings_by(one: impl Fn(Part) -> u64) -> (u64, u64) {
-        let sets = Self::sets(&one);
-        // `SET` on an existing string deletes the value and writes it.
-        let value = sets + one(Part::Value).saturating_sub(2 * sets);
-        (value, median([Part::HashHead, Part::SetHead, Part::SortedSetHead].map(one)))
-    }
-
-    /// `one` reads the count of a stored key that is written by each request, and `many` the sum of parts of which each
-    /// request writes one.
-    fn estimate(&self, one: impl Fn(&Counts) -> u64, many: impl Fn(&Counts) -> u64) -> (u64, Kind) {
-        let one = |part: Part| one(&self.parts[part as usize]);
-        let many = |part: Part| many(&self.parts[part as usize]);
-        let sets = Self::sets(one);
-        // The range of the value may not have been asked for its keys.
-        let (value, deleted) = Self::strings_by(one);
-        let only = |fence: Part| one(fence).saturating_sub(sets);
-        // Each change of a set writes its fence. If this is in a list, its true count is between the certain and the reported
-        // one. The sum of the members can be far off: a full list has only those that were written last.
-        let changes = |fence: Part, members: Part| {
-            let Counts { reported, stored_keys, .. } = self.parts[fence as usize];
-            let (least, most) = (only(fence), reported.saturating_sub(sets));
-            if stored_keys == 0 { many(members) } else { many(members).clamp(least, most.max(least)) }
-        };
-        [
-            (value.max(deleted), Kind::String),
-            // The fence is written with new fields only. It is in the range of the user's key, the fields are not.
-            (many(Part::Field).max(only(Part::HashFence)), Kind::Hash),
-            (only(Part::ListFence).max(many(Part::ListItem) / 2), Kind::List),
-            (changes(Part::SetFence, Part::SetMember), Kind::Set),
-            (changes(Part::SortedSetFence, Part::SortedSetMember), Kind::SortedSet),
-            (one(Part::StreamHead), Kind::Stream),
-            (many(Part::Row), Kind::Item),
-            (one(Part::Object), Kind::Object),
-            (many(Part::Message), Kind::Queue),
-            (one(Part::Raw), Kind::Raw),
-        ]
-        .into_iter()
-        .reduce(|most, other| if other.0 > most.0 { other } else { most })
-        .unwrap_or((0, Kind::Raw))
+    /// The same without the counts that may be only noise. With them, a single key can be too high, but the sum of all is right.
+    pub(crate) fn without_noise(&self) -> Self {
+        Self { parts: self.parts.map(|counts| Counts { reported: counts.without_noise(), ..counts }) }
     }
 }
 
@@ -121,8 +69,8 @@ const FENCES: [(Kind, Part); 4] = [
 impl Load {
     pub(super) fn join(&mut self, other: &Self) {
         for (own, more) in self.parts.iter_mut().zip(&other.parts) {
-            own.reported = own.reported.saturating_add(more.reported);
-            own.certain = own.certain.saturating_add(more.certain);
+            add_to(&mut own.reported, more.reported);
+            add_to(&mut own.certain, more.certain);
             own.stored_keys += more.stored_keys;
             own.noise += more.noise;
         }
@@ -199,13 +147,7 @@ impl Load {
 }
 
 impl Counts {
-    /// The sum of keys of which each may have only a few writes.
-    fn of_many(&self) -> u64 {
+    fn without_noise(&self) -> u64 {
         if self.stored_keys >= ENOUGH_PARTS { self.reported } else { self.certain }
     }
-}
-
-fn median<const N: usize>(mut counts: [u64; N]) -> u64 {
-    counts.sort_unstable();
-    counts[N / 2]
 }

@@ -25,7 +25,7 @@ mod totals;
 pub(crate) use commands::{
     Command, Protocol, is_passed_on, is_read, is_request, is_script, reads_data, waits_for_data,
 };
-pub(crate) use estimate::{Estimate, estimate};
+pub(crate) use estimate::{Estimate, Requested, estimate};
 pub(crate) use health::{Counter, Groups, Health, RaftGroup};
 pub(crate) use load::Load;
 pub(crate) use metrics::{Metrics, MetricsReader, Outcome, REDIS_DURATIONS, RaftPort, Requests, Scope};

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{super::HotKeysQuery, NodeKeys, StoredKey};
 use crate::{
     counts::{add_to, sum},
-    elastickv::{self, Kind, Load},
+    elastickv::{self, Kind, Load, Requested},
     findings::Shape,
     matrix::{RowMeta, Series, base64_key},
     nodes::FanoutBlock,
@@ -103,17 +103,15 @@ pub(super) fn merge(
     let stored = add_up(lists, |key| range.is_none_or(|range| is_counted(key, range, query.row.sub_bucket)));
     let total = sum(stored.values().map(|counts| counts.reported));
     let owners = by_owner(&stored);
-    let total_requests = sum(owners.values().map(|load| load.requests_with_noise().0));
-    let mut users: Vec<UserKey> = owners.iter().map(|(owner, load)| UserKey::new(owner, load)).collect();
-    users.retain(|user| user.count > 0);
-    users.sort_by(|a, b| (b.requests, b.count, &a.key).cmp(&(a.requests, a.count, &b.key)));
+    let sample_rate = lists.iter().map(|list| list.sample_rate).max().unwrap_or_default();
+    let total_requests = sum(requests(&owners, sample_rate).iter().map(|key| key.requests));
     let mut keys: Vec<_> = stored.into_iter().map(|(key, counts)| (Reverse(counts.reported), key)).collect();
     keys.sort_unstable();
     let keys = keys.into_iter().take(query.top);
     let all = |field: fn(&NodeKeys) -> u64| sum(lists.iter().map(field));
     HotKeys {
         keys: keys.map(|(Reverse(count), key)| StoredKey { key: key.to_vec(), count }).collect(),
-        sample_rate: lists.iter().map(|list| list.sample_rate).max().unwrap_or_default(),
+        sample_rate,
         sampled_n: all(|list| list.sampled_n),
         dropped_samples: all(|list| list.dropped_samples),
         skipped_long_keys: all(|list| list.skipped_long_keys),
@@ -122,7 +120,7 @@ pub(super) fn merge(
         snapshot_at: lists.iter().map(|list| list.snapshot_at).max().unwrap_or_default(),
         total,
         split_unix_ms,
-        ..HotKeys::new(query, users, total_requests, fanout)
+        ..HotKeys::new(query, users(&owners, sample_rate), total_requests, fanout)
     }
 }
 
@@ -202,13 +200,31 @@ impl NodeKeys {
 }
 
 /// The counts of everything that clients wrote, by its owner.
-pub(super) fn by_owner<'a>(stored: &HashMap<&'a [u8], Counts>) -> HashMap<Cow<'a, [u8]>, Load> {
-    let mut owners: HashMap<_, Load> = HashMap::new();
+type Owners<'a> = HashMap<Cow<'a, [u8]>, Load>;
+
+fn by_owner<'a>(stored: &HashMap<&'a [u8], Counts>) -> Owners<'a> {
+    let mut owners = Owners::new();
     for (key, counts) in stored {
         let stored = elastickv::decode(key);
         owners.entry(stored.owner.clone()).or_default().add(&stored, counts.reported, counts.certain);
     }
     owners
+}
+
+/// The same estimate as in the history, but without the nodes' metrics: they don't tell one row from another.
+fn requests(owners: &Owners<'_>, sample_rate: u64) -> Vec<Requested> {
+    elastickv::estimate(&owners.iter().map(|(key, load)| (&**key, load)).collect(), sample_rate, None).keys
+}
+
+/// The keys that have more than noise, the hottest first.
+fn users(owners: &Owners<'_>, sample_rate: u64) -> Vec<UserKey> {
+    let certain: Owners<'_> = owners.iter().map(|(key, load)| (key.clone(), load.without_noise())).collect();
+    let requests = requests(&certain, sample_rate);
+    let requests: HashMap<_, _> = requests.iter().map(|one| (&one.key[..], one)).collect();
+    let user = |(key, load): (&Cow<'_, [u8]>, &Load)| UserKey::new(key, load, requests.get(&**key).copied());
+    let mut users: Vec<_> = owners.iter().map(user).filter(|user| user.count > 0).collect();
+    users.sort_by(|a, b| (b.requests, b.count, &a.key).cmp(&(a.requests, a.count, &b.key)));
+    users
 }
 
 impl UserKey {
@@ -220,15 +236,15 @@ impl UserKey {
         Self { text, key: key.to_vec(), count: requests, stored_keys: 0, name, requests }
     }
 
-    fn new(owner: &[u8], load: &Load) -> Self {
-        let (requests, kind) = load.requests();
+    /// Nothing is `requested` if only stored keys were written that elastickv also writes by itself.
+    fn new(owner: &[u8], load: &Load, requested: Option<&Requested>) -> Self {
         Self {
             text: text::key(owner),
             key: owner.to_vec(),
             count: load.writes(),
             stored_keys: load.stored_keys(),
-            name: elastickv::name(owner, Some(kind)),
-            requests,
+            name: elastickv::name(owner, requested.map(|one| one.kind)),
+            requests: requested.map_or(0, |one| one.requests),
         }
     }
 }

@@ -88,7 +88,25 @@ fn the_members_in_a_full_list_don_t_make_a_set_look_hotter() {
     (full["sampled_n"], full["error_bound"]) = (json!(200 + 63 * 17), json!((200 + 63 * 17) / 64));
     network.set_answer(A, HOT_KEYS_PATH, ok(&full));
     let hottest = &ask(&daemon, "route_id=2&label=redis").json()["users"][0];
-    assert_eq!((&hottest["name"], &hottest["requests"]), (&json!("online (set)"), &json!(200)));
+    assert_eq!((&hottest["name"], &hottest["requests"]), (&json!("online (set)"), &json!(200 - 17)));
+}
+
+/// One `SET` writes the fences of all types. Of most keys, nodes sample only one stored key.
+#[test]
+fn keys_that_were_sampled_once_have_no_wrong_type_and_don_t_hide_a_hot_one() {
+    let (network, daemon) = one_node();
+    let fence = |(user, kind)| format!("!redis|txn-wide-{kind}|user:{user}");
+    let fences: Vec<_> = (0..).zip(["hash", "list", "set", "zset"].repeat(4)).map(fence).collect();
+    let mut keys = vec![(&b"!redis|str|counter"[..], 160)];
+    keys.extend(fences.iter().map(|fence| (fence.as_bytes(), 16)));
+    let mut sampled = list(&keys);
+    sampled["sample_rate"] = json!(16);
+    network.set_answer(A, HOT_KEYS_PATH, ok(&sampled));
+    let answer = ask(&daemon, "route_id=2&label=redis").json();
+    assert_eq!((&answer["shape"], &answer["users"][0]["requests"]), (&json!("one_key"), &json!(160)));
+    for user in &answer["users"].as_array().unwrap()[1..] {
+        assert!(user["name"] == user["key"] && user["requests"].as_u64().unwrap() < 8, "{user}");
+    }
 }
 
 /// The fields of a hash are in another range than its key. There, only new fields leave a trace.

@@ -139,7 +139,7 @@ fn a_recorded_list_shows_the_one_key_behind_it() {
     let answer = ask(&daemon, "bucket_id=route:2:redis").json();
     let key = json!({
         "key": "a0000", "key_b64": "YTAwMDA=", "count": 280 + 6 * 140 - 7 * 6, "stored_keys": 7,
-        "name": "a0000", "requests": 140,
+        "name": "a0000", "requests": 140 - 6,
     });
     assert_eq!((&answer["users"][0], &answer["total"], &answer["shape"]), (&key, &json!(1926), &json!("one_key")));
     assert_eq!(answer["keys"][0], json!({ "key_b64": "IXJlZGlzfHN0cnxhMDAwMA==", "count": 280 }));
