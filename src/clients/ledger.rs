@@ -21,7 +21,7 @@ use super::{
     tally::{Entry, Key, Tally},
     wanted::Wanted,
 };
-use crate::elastickv;
+use crate::{counts::add_to, elastickv};
 
 /// Most addresses of nodes that are learned from a capture.
 const MAX_NODES: usize = 1024;
@@ -136,11 +136,11 @@ impl Ledger {
     }
 
     pub(super) fn client_has_sent(&mut self, bytes: u64) {
-        self.unread_bytes = self.unread_bytes.saturating_add(bytes);
+        add_to(&mut self.unread_bytes, bytes);
     }
 
     pub(super) fn is_missing(&mut self, bytes: u64) {
-        self.missing_bytes = self.missing_bytes.saturating_add(bytes);
+        add_to(&mut self.missing_bytes, bytes);
     }
 
     /// A request has arrived. The result must be given to [`Self::count`] or [`Self::forget`].

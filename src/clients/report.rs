@@ -4,6 +4,8 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::counts::add_to;
+
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Report {
     #[serde(serialize_with = "to_microseconds")]
@@ -72,8 +74,8 @@ fn to_microseconds<S: Serializer>(seconds: &f64, serializer: S) -> Result<S::Ok,
 impl Counts {
     pub(super) fn add(&mut self, other: &Self) {
         self.requests += other.requests;
-        self.request_bytes = self.request_bytes.saturating_add(other.request_bytes);
-        self.reply_bytes = self.reply_bytes.saturating_add(other.reply_bytes);
+        add_to(&mut self.request_bytes, other.request_bytes);
+        add_to(&mut self.reply_bytes, other.reply_bytes);
         self.wait_seconds += other.wait_seconds;
         self.blocked_seconds += other.blocked_seconds;
         self.errors += other.errors;

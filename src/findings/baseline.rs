@@ -9,7 +9,7 @@ use super::{
     episode::MIN_WINDOWS,
     numbers::{median, seconds, size},
 };
-use crate::times::HOUR_MS;
+use crate::times::{HOUR_MS, MINUTE_MS};
 
 /// Fewer windows than this don't say what is usual.
 pub(super) const MIN_MEMORY: usize = 5;
@@ -50,7 +50,7 @@ pub(super) fn level(values: &[f32]) -> f32 {
 /// The highest level that was held for some minutes. One window alone says nothing about what a cluster can bear.
 pub(super) fn peak(values: &[f32], step_ms: i64) -> f32 {
     /// Old columns of the history are so wide.
-    const WIDE_MS: i64 = 600_000;
+    const WIDE_MS: i64 = 10 * MINUTE_MS;
     let held = values.windows(if step_ms >= WIDE_MS { 1 } else { MIN_WINDOWS.min(values.len()).max(1) });
     held.map(|some| some.iter().copied().fold(f32::NAN, f32::min)).fold(0.0, f32::max)
 }

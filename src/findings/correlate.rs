@@ -189,18 +189,18 @@ fn part_of_excess(narrow: &Found, wide: &Found, times: &Range<i64>) -> f64 {
 /// Whether a few keys or a narrower pattern have most of what is unusual in a pattern.
 fn has_better_name(wide: &Found, all: &[Found]) -> bool {
     let times = wide.times();
-    let narrow = || all.iter().filter(|narrow| is_within(narrow, wide) && covers(narrow, wide));
-    let keys = || narrow().filter(|it| it.kind == Kind::HotKey);
+    let narrow = all.iter().filter(|narrow| is_within(narrow, wide) && covers(narrow, wide));
+    let parts = narrow.map(|narrow| (narrow, part_of_excess(narrow, wide, &times)));
+    let (keys, patterns): (Vec<_>, Vec<_>) = parts.partition(|(narrow, _)| narrow.kind == Kind::HotKey);
     // A job queue also has a few keys that each of its scripts writes. They are no better name for it.
     let mut few = BTreeMap::new();
-    for key in keys().filter(|key| key.evidence.work.is_none() || wide.evidence.work.is_none()) {
+    for (key, part) in keys.iter().filter(|(key, _)| key.evidence.work.is_none() || wide.evidence.work.is_none()) {
         let most = few.entry(text_of(key)).or_insert(0.0);
-        *most = part_of_excess(key, wide, &times).max(*most);
+        *most = part.max(*most);
     }
-    let is_most = |narrow: &Found| narrow.kind != Kind::HotKey && part_of_excess(narrow, wide, &times) >= MOST;
     few.len() <= FEW_KEYS && 2.0 * few.values().sum::<f64>() >= 1.0
-        || keys().any(|key| 2.0 * part_of_excess(key, wide, &times) >= 1.0)
-        || wide.kind != Kind::Moving && narrow().any(is_most)
+        || keys.iter().any(|(_, part)| 2.0 * part >= 1.0)
+        || wide.kind != Kind::Moving && patterns.iter().any(|(_, part)| *part >= MOST)
 }
 
 impl Context<'_> {

@@ -25,13 +25,13 @@ impl RequestColumns {
     pub(crate) fn add(&mut self, share: &Share<'_>) {
         let (column, node) = (self.columns.entry(share.end).or_default(), Arc::<str>::from(share.node));
         // With no requests, too, so that the column says that the node has answered.
-        let mut all = 1_u64;
+        let mut all = 1;
         let mut add = |key, count| add_to(column.entry(key).or_default(), count);
         for &(requests, count) in &share.requests {
             // Only the leader counts requests to tables.
             let by = if matches!(requests.scope, Scope::Table(_)) { Arc::default() } else { Arc::clone(&node) };
             add((by, Some(requests.clone())), count);
-            all = all.saturating_add(count);
+            add_to(&mut all, count);
         }
         add((node, None), all);
     }

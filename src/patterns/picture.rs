@@ -14,6 +14,7 @@ use super::{
     rows::Row,
 };
 use crate::{
+    counts::add_to,
     elastickv::unwrapped,
     matrix::{RowMeta, Table},
 };
@@ -101,7 +102,7 @@ impl Picture {
 impl<'a> Candidate<'a> {
     fn add(&mut self, meta: &'a RowMeta, requests: u64) {
         self.is_given |= matches!(Row::of(meta), Row::Given(_));
-        self.requests = self.requests.saturating_add(requests);
+        add_to(&mut self.requests, requests);
         self.label = self.label.max(meta.label.as_deref());
     }
 }

@@ -11,7 +11,7 @@ use super::{
     matrix::{NotReserved, encode, read},
 };
 use crate::{
-    counts::sum,
+    counts::{add_to, sum},
     elastickv,
     history::{Counted, History, is_key},
     matrix::{HotKeysQuery, MAX_ROWS, MatrixQuery, RowMeta, RowName, Table, Unit},
@@ -92,13 +92,13 @@ fn hot_keys_of_row(query: &HotKeysQuery, table: &Table, range: Option<&RowMeta>)
         let has_label = label.is_none() || meta.label.as_deref().map(elastickv::protocol) == label.as_deref();
         has_label && meta.route_ids.as_ref().is_some_and(|ids| ids.contains(route_id))
     };
-    let (mut users, mut total) = (Vec::new(), 0_u64);
+    let (mut users, mut total) = (Vec::new(), 0);
     for (row, meta) in table.rows.iter().enumerate().filter(|(_, meta)| of_row(meta)) {
         let requests = sum(table.counts(row).iter().copied());
         if !is_key(meta) {
-            total = total.saturating_add(requests);
+            add_to(&mut total, requests);
         } else if range.is_none_or(|range| range.contains(meta.start_bytes())) {
-            total = total.saturating_add(requests);
+            add_to(&mut total, requests);
             users.push(UserKey::recorded(meta, requests));
         }
     }
