@@ -178,6 +178,17 @@ fn a_closed_port_is_a_case_for_init_on_this_host_and_for_flags_on_others() {
 }
 
 #[test]
+fn another_address_for_the_metrics_is_advised_only_while_the_node_answers() {
+    let [node, _] = nodes(6);
+    let daemon = daemon(&node, &[], 0, "http://127.0.0.1:1/metrics", None);
+    wait_for_status(&daemon, "--metricsAddress");
+    drop(node);
+    task::block_on(eventually("no hint about the metrics", async || {
+        (!wait_for_status(&daemon, "generation").1.contains("--metricsAddress")).then_some(())
+    }));
+}
+
+#[test]
 fn what_a_node_never_told_is_a_hint_with_its_flag_and_its_variable() {
     let ([node, _], metrics) = (nodes(5), metrics_at("127.0.0.1:0", "n1", Some("canary")));
     let error = |status, code| response(status, json!({"error": code, "message": "no"}).to_string());
