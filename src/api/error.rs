@@ -145,7 +145,9 @@ impl From<&NoMatrix> for ApiError {
             (None, None) if block.expected == 0 => {
                 nobody("no node is known yet; `keyviz-fanout status` says why, or name nodes in fanout.peers")
             }
-            (None, None) => nobody(&format!("none of {} nodes answered; fanout.nodes says why", block.expected)),
+            (None, None) => {
+                nobody(&format!("none of {} nodes answered; `keyviz-fanout peers` says why", block.expected))
+            }
         };
         error.with_fanout(block.clone())
     }

@@ -303,7 +303,7 @@ impl From<NoHotKeys> for ApiError {
             (Some(status), _) => return Denied::by_nodes(status).into(),
             (None, Some(failure)) => keys_refused(&failure),
             (None, None) => {
-                let message = "the hot keys of this row are not known; fanout.nodes says why";
+                let message = "no node has told the hot keys of this row; `keyviz-fanout status` says why";
                 Self::new(503, ErrorCode::NoNodeAnswered, message)
             }
         };
