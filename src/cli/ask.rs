@@ -29,7 +29,6 @@ use super::{
 use crate::{
     config::{AuthMode, Opened, open_alone},
     daemon::control::Command,
-    findings::Found,
     matrix::Series,
     nodes::{Caller, Context, Credentials, FanoutBlock, NodeReport, Nodes, Reason, Warning},
     query::{Assessment, Coverage, FINDINGS_PATH},
@@ -163,7 +162,7 @@ fn print_findings(args: &FindingsArgs, config: Option<&Path>) -> Result {
         nodes.iter().filter(|_| !is_terminal).try_for_each(|nodes| writeln!(out, "\n{nodes}"))?;
     }
     out.flush()?;
-    Ok(if answer.findings.iter().any(Found::is_urgent) { FAILED } else { 0 })
+    Ok(if answer.has_warning() { FAILED } else { 0 })
 }
 
 /// How many nodes are in the counts of this time, and which are missing, in sentences. `None` if the daemon does not tell.

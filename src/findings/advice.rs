@@ -6,6 +6,8 @@
 //! - **Giving one of several Raft groups to another leader**: Redis writes then fail, see `leaders_apart`.
 //! - **Looking for large keys** with `SCAN`, `KEYS` or `redis-cli --bigkeys`: this ends the node that answers.
 
+use std::collections::BTreeSet;
+
 use super::{Advice, Shape, found::Found, kind::AnyKind as Kind};
 use crate::{
     elastickv::{self, Kind as Data},
@@ -83,7 +85,7 @@ const CONFLICTS: Words = (
 );
 const OUTAGE: Words = (
     "Read the clients' logs: do they run, get errors, or wait?",
-    "If they wait, check the CPU and the disk of the nodes. All nodes have reported, so no data is missing here.",
+    "If they wait, check the CPU and the disk of the nodes. All nodes counted in these windows, so this is no gap in the data.",
 );
 const SKEW: Words = (
     "If the store is slow, check the CPU and the disk of NODE.",
@@ -202,15 +204,16 @@ fn words(found: &Found) -> (Words, bool) {
     (words, found.kind.is_load() || matches!(found.kind, Kind::Conflicts | Kind::SlowTail))
 }
 
-/// Adds the first step, and the advice unless the finding has its own.
-pub(super) fn add(found: &mut Found) {
+/// Adds the first step, and the advice unless the finding has its own. The `missing` nodes don't answer.
+pub(super) fn add(found: &mut Found, missing: &BTreeSet<String>) {
     let ((first, rest), is_of_client) = words(found);
     let node = match &found.subject {
         Some(Subject::Node { id }) => Some(id),
         _ => found.leader.as_ref(),
     };
-    let leader =
-        found.leader.as_ref().map_or_else(|| "the leader".to_owned(), |it| format!("the leader, {}", escape(it)));
+    // The leader of the newest window may have died since. Then nobody is sent to it.
+    let living = found.leader.as_deref().filter(|leader| !missing.contains(*leader));
+    let leader = living.map_or_else(|| "the leader".to_owned(), |it| format!("the leader, {}", escape(it)));
     let fill = |text: &str| {
         let parts = text.split("NODE").map(|part| part.replace(" LEADER", &format!(" {leader}")));
         parts.collect::<Vec<_>>().join(&node.map_or("the node".into(), |node| escape(node)))
@@ -218,13 +221,13 @@ pub(super) fn add(found: &mut Found) {
     let (first, rest) = (fill(first), fill(rest));
     if found.advice.is_empty() {
         let advice = Advice { text: format!("{first} {rest}"), command: None };
-        found.advice = [advice].into_iter().chain(is_of_client.then(|| find_client(found))).collect();
+        found.advice = [advice].into_iter().chain(is_of_client.then(|| find_client(found, living))).collect();
     }
     found.first_step = Some(first);
 }
 
 /// Nodes don't know which client it is, but the requests on their ports tell.
-fn find_client(found: &Found) -> Advice {
+fn find_client(found: &Found, leader: Option<&str>) -> Advice {
     let wanted = match &found.subject {
         Some(Subject::Key { key, name }) if key.is_empty() || elastickv::container(key).is_some() => Some(name.clone()),
         Some(Subject::Key { key, .. }) => Some(elastickv::shown(key)),
@@ -239,7 +242,7 @@ fn find_client(found: &Found) -> Advice {
         let end_of_options = if text.starts_with('-') { "-- " } else { "" };
         format!(" {end_of_options}{}", quoted(&escape(&text)))
     });
-    let node = found.leader.as_ref().map_or_else(|| "the leader".into(), |leader| escape(leader));
+    let node = leader.map_or_else(|| "the leader".into(), escape);
     let text =
         format!("To see which client it is, run this on {node}. It watches the node's requests for ten seconds.");
     Advice { text, command: Some(format!("sudo keyviz-fanout clients{}", argument.unwrap_or_default())) }

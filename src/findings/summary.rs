@@ -1,7 +1,7 @@
 //! What a finding says: its headline, its sentences, and a few words for lists. Programs read its fields, and never these texts.
 
 use super::{
-    Severity, Shape, advice,
+    Severity, Shape,
     effects::effect,
     found::{Found, Headline},
     kind::AnyKind as Kind,
@@ -15,7 +15,7 @@ use crate::{
     text::{escape, listed},
 };
 
-/// Adds all texts to a finding. With `hides_keys`, it says only in which range its keys are.
+/// Adds the headline and the sentences to a finding. With `hides_keys`, it says only in which range its keys are.
 pub(super) fn add_texts(found: &mut Found, commands: Option<&Commands>, hides_keys: bool) {
     if hides_keys {
         hide_keys(found);
@@ -30,7 +30,6 @@ pub(super) fn add_texts(found: &mut Found, commands: Option<&Commands>, hides_ke
     }
     found.effect = effect.or_else(|| own_effect(found));
     found.headline = Some(headline(found));
-    advice::add(found);
 }
 
 fn hide_keys(found: &mut Found) {

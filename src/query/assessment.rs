@@ -10,7 +10,7 @@ use serde::{
 use serde_json::Value;
 
 use crate::{
-    findings::{self, AnyKind, Baselines, Finding, Found, Habit, Quiet, Returning, converted, released},
+    findings::{self, AnyKind, Baselines, Finding, Found, Habit, Quiet, Returning, Severity, converted, released},
     history::{Event, NodeEventKind},
     matrix::Series,
     signals::Subject,
@@ -117,6 +117,12 @@ impl Assessment {
     /// The most important finding of each incident.
     pub(crate) fn incidents(&self) -> impl Iterator<Item = &Found> {
         self.findings.iter().filter(|finding| finding.part_of.is_none())
+    }
+
+    /// Whether a warning lasts. While nodes don't answer, one whose end is not known counts, too.
+    pub(crate) fn has_warning(&self) -> bool {
+        let may_last = |found: &Found| !self.complete && found.may_still_last && found.severity == Severity::Warning;
+        self.findings.iter().any(|found| found.is_urgent() || may_last(found))
     }
 
     /// How a link names one of its findings.

@@ -126,8 +126,8 @@ pub(crate) async fn cluster_findings(
 /// The matrix of one series, and who led the Raft groups.
 pub(crate) struct Looked {
     pub(crate) merged: Merged,
-    complete: bool,
-    missing_nodes: BTreeSet<String>,
+    /// How it went with the nodes that were asked for it.
+    block: FanoutBlock,
     pub(crate) leaders: Vec<Leader>,
     /// What happened to nodes in this time.
     pub(crate) events: Vec<Event>,
@@ -151,7 +151,10 @@ struct Asking {
     lacks_a_series: bool,
     /// Whether some windows are in the wanted time.
     has_data: bool,
-    missing_nodes: BTreeSet<String>,
+    /// The id of each node that did not answer, by its name. An id can become known between two series.
+    missing_nodes: BTreeMap<String, Option<String>>,
+    /// Whether no node has answered, so that nothing is known about the time after the history.
+    lacks_all_nodes: bool,
     /// What happened to nodes. Every series has the same.
     events: Vec<Event>,
 }
@@ -160,7 +163,9 @@ impl Asking {
     /// Searches one more series.
     fn with(mut self, looked: Looked) -> Self {
         let (merged, mut cluster) = (&looked.merged, self.cluster.clone());
-        let is_past = self.query.ends_before_next(merged.column_unix_ms.last().copied(), merged.step_ms);
+        self.note_missing(&looked.block);
+        let newest = merged.column_unix_ms.last().copied();
+        let is_past = self.lacks_all_nodes || self.query.ends_before_next(newest, merged.step_ms);
         for group in cluster.groups.values_mut().filter(|_| is_past) {
             group.leader = None;
         }
@@ -169,15 +174,22 @@ impl Asking {
         }
         let hot_keys = self.hot_keys.as_ref().map(Traffic::from);
         self.search.add(&Input { series: vec![Traffic::from(merged)], hot_keys, cluster, is_past });
-        self.missing_nodes.extend(looked.missing_nodes);
         let wanted = self.query.from_unix_ms.unwrap_or(i64::MIN)..self.query.to_unix_ms.unwrap_or(i64::MAX);
         let starts = |end: i64| end.saturating_sub(merged.step_ms.unwrap_or_default());
         self.has_data |= merged.column_unix_ms.iter().any(|end| wanted.start <= *end && starts(*end) < wanted.end);
         self.events = looked.events;
         self.hottest.extend(hottest(merged));
-        self.lacks_a_node |= !looked.complete;
         self.step_ms = self.step_ms.or(merged.step_ms);
         self
+    }
+
+    fn note_missing(&mut self, block: &FanoutBlock) {
+        self.lacks_a_node |= !block.complete;
+        self.lacks_all_nodes |= has_no_answer(block);
+        for node in block.nodes.iter().filter(|node| node.counts && !node.ok) {
+            let id = self.missing_nodes.entry(node.node.clone()).or_default();
+            *id = node.node_id.clone().or(id.take());
+        }
     }
 
     /// Adds what the metrics of the nodes tell, and separates what comes each day or week.
@@ -205,15 +217,17 @@ impl Asking {
         let (metrics, memory) = recorded.for_findings(false);
         let (newest, step_ms) = (metrics.signals.newest_unix_ms(), metrics.commands.step_ms);
         if let Some(end) = newest {
-            let is_past = self.query.ends_before_next(newest, Some(step_ms)) || now_ms - end > OLD * step_ms;
+            let is_old = self.lacks_all_nodes || now_ms - end > OLD * step_ms;
+            let is_past = is_old || self.query.ends_before_next(newest, Some(step_ms));
             self.search.add_metrics(Metrics { is_past, ..metrics }, &self.cluster);
         }
         (self, memory)
     }
 
     fn answer(mut self, history: Option<&History>, now_ms: i64) -> Assessment {
-        let quiet =
-            self.search.quiet(&self.missing_nodes, self.has_data, !self.lacks_a_series && self.query.series.is_none());
+        let missing_nodes: BTreeSet<_> = self.missing_nodes.into_iter().map(|(name, id)| id.unwrap_or(name)).collect();
+        self.search.missing.clone_from(&missing_nodes);
+        let quiet = self.search.quiet(self.has_data, !self.lacks_a_series && self.query.series.is_none());
         let baselines = std::mem::take(&mut self.search.baselines);
         let returns = |found: &Found| returning::returns(history?, found, now_ms);
         let (findings, returning) = self.search.finish(|found| self.query.includes(found), returns);
@@ -224,7 +238,7 @@ impl Asking {
             findings,
             hottest: self.hottest,
             returning,
-            missing_nodes: self.missing_nodes,
+            missing_nodes,
             restarts: Restarts::new(&self.events, self.query.from_unix_ms, self.query.to_unix_ms, now_ms),
             quiet: Some(quiet),
             baselines: Some(baselines),
@@ -252,17 +266,14 @@ pub(crate) async fn look(
     if let Some(history) = history {
         match recorded_answer(context, history, query, asked).await {
             // The history alone does not tell what is so now.
-            Ok((_, block, _))
-                if asked == Asked::All && query.to_unix_ms.is_none() && block.responded == 0 && block.expected > 0 =>
-            {
+            Ok((_, block, _)) if asked == Asked::All && query.to_unix_ms.is_none() && has_no_answer(&block) => {
                 return Err(NoMatrix { refused: None, block, failure: None });
             }
             Ok((answer, block, memory)) => {
                 let coverage = Coverage::new(&answer, Made::WithNodes, &context.snapshot, &block, query.to_unix_ms);
                 let history::Answer { table, step_ms, leaders, events, .. } = answer;
                 let merged = context.compute(move || table.to_merged(query.series, step_ms, query.rows)).await;
-                let (complete, missing_nodes) = (block.complete, missing_nodes(&block));
-                return Ok(Looked { merged, complete, missing_nodes, leaders, events, coverage, _memory: memory });
+                return Ok(Looked { merged, block, leaders, events, coverage, _memory: memory });
             }
             Err(NoRecorded::NoMatrix(none)) => return Err(none),
             Err(NoRecorded::History(error)) => log::error!("{error}"),
@@ -275,15 +286,13 @@ pub(crate) async fn look(
             return Err(NoMatrix { refused: None, block: matrix.block.without_answers(&failure), failure: None });
         }
     };
-    let (complete, missing_nodes) = (matrix.block.complete, missing_nodes(&matrix.block));
-    let coverage = Coverage::default().or_asked(&matrix.block);
+    let (block, coverage) = (matrix.block.clone(), Coverage::default().or_asked(&matrix.block));
     let merged = context.compute(move || matrix.merge.to_merged()).await;
-    Ok(Looked { merged, complete, missing_nodes, leaders: Vec::new(), events: Vec::new(), coverage, _memory: memory })
+    Ok(Looked { merged, block, leaders: Vec::new(), events: Vec::new(), coverage, _memory: memory })
 }
 
-fn missing_nodes(block: &FanoutBlock) -> BTreeSet<String> {
-    let missing = block.nodes.iter().filter(|node| node.counts && !node.ok);
-    missing.map(|node| node.node_id.as_ref().unwrap_or(&node.node).clone()).collect()
+fn has_no_answer(block: &FanoutBlock) -> bool {
+    block.responded == 0 && block.expected > 0
 }
 
 /// The recorded hot keys. The patterns, and what nodes have repeated, go to the `background`. What can't be read now is left out: the
@@ -331,10 +340,7 @@ fn with_repeated(keys: &history::Answer, repeated: &history::Answer) -> Option<T
 async fn groups(context: &Context) -> (BTreeMap<u64, Group>, Background) {
     let (groups, now) = (raft_groups(context).await, Timestamp::now());
     // Other nodes may still name a leader that is down.
-    let is_down = |node: &str| {
-        let mut nodes = context.snapshot.all().map(|node| (node.id(), node.state.get().failing.is_some()));
-        nodes.any(|(id, is_failing)| is_failing && id.as_deref() == Some(node))
-    };
+    let is_down = |id: &str| context.snapshot.all().any(|node| node.is_failing() && node.id().as_deref() == Some(id));
     let hosts = hosts(&context.snapshot);
     let mut background = Background { routes: context.snapshot.routes(), ..Background::default() };
     let groups = groups.iter().filter_map(|group| {
@@ -362,4 +368,21 @@ fn hosts(snapshot: &Snapshot) -> BTreeMap<String, String> {
     let members = snapshot.member_sources().into_iter().flat_map(|source| source.members);
     let members = members.filter_map(|member| Some((member.node_id?, member.address.rsplit_once(':')?.0.to_owned())));
     peers.chain(members).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::nodes::NodeReport;
+
+    #[test]
+    fn a_node_is_missing_once_although_only_some_series_know_its_id() {
+        let mut asking = Asking::default();
+        for id in [None, Some("n3"), None] {
+            let (node, node_id) = ("192.0.2.3:8080".to_owned(), id.map(str::to_owned));
+            let report = NodeReport { node, node_id, counts: true, ..NodeReport::default() };
+            asking.note_missing(&FanoutBlock::new(vec![report], Vec::new()));
+        }
+        assert_eq!(asking.answer(None, 0).missing_nodes, BTreeSet::from(["n3".to_owned()]));
+    }
 }

@@ -61,6 +61,11 @@ impl Replay {
         self.nodes.hide_metrics(node);
     }
 
+    /// From now on, the node with this id answers nothing.
+    pub(crate) fn stop(&self, node: &str) {
+        self.nodes.stop(node);
+    }
+
     /// Records each window that ends until then.
     pub(crate) fn play_until(&self, unix_ms: i64) {
         while self.next_window(unix_ms).is_some() {}

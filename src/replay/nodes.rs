@@ -30,11 +30,12 @@ pub(super) struct Nodes {
     from: i64,
     now: Arc<AtomicI64>,
     without_metrics: Arc<Mutex<Vec<String>>>,
+    stopped: Arc<Mutex<Vec<String>>>,
 }
 
 impl Nodes {
     pub(super) fn new(recording: &'static Recording, from: i64) -> Self {
-        Self { recording, from, now: Arc::new(from.into()), without_metrics: Arc::default() }
+        Self { recording, from, now: Arc::new(from.into()), without_metrics: Arc::default(), stopped: Arc::default() }
     }
 
     /// Addresses for documentation (RFC 5737), so none of them is this host.
@@ -54,12 +55,17 @@ impl Nodes {
         self.without_metrics.lock().unwrap().push(node.to_owned());
     }
 
+    pub(super) fn stop(&self, node: &str) {
+        self.stopped.lock().unwrap().push(node.to_owned());
+    }
+
     /// The windows that a node has now. `None` if it is down. After a gap, it has restarted and forgotten those before.
     fn windows(&self, node: &Node) -> Option<Range<usize>> {
         let gap = self.recording.step_ms() * 3 / 2;
         let [first, end] = [self.from, self.now()].map(|time| node.ends.partition_point(|end| *end <= time));
         let restart = (first + 1..end).rfind(|window| node.ends[*window] - node.ends[window - 1] > gap);
-        (self.now() - node.ends[end.checked_sub(1)?] <= gap).then(|| restart.unwrap_or(first)..end)
+        let is_stopped = self.stopped.lock().unwrap().contains(&node.id);
+        (!is_stopped && self.now() - node.ends[end.checked_sub(1)?] <= gap).then(|| restart.unwrap_or(first)..end)
     }
 
     /// The status and the body. `None` if nothing listens there.

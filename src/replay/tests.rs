@@ -1,9 +1,10 @@
 //! What the daemon says about the recordings.
 
+use jiff::Timestamp;
 use serde_json::Value;
 
 use super::{Recording, Replay, Scenario};
-use crate::{counts::to_f64, session::Role};
+use crate::{counts::to_f64, query::Assessment, session::Role};
 
 /// So many windows tell the findings what is usual.
 const USUAL: i64 = 8;
@@ -26,6 +27,27 @@ fn a_hot_key_of_a_real_application_is_recorded_and_named() {
     assert_eq!(warnings[0]["leader"], "n2");
     assert_eq!(replay.get("matrix?by=pattern")["column_measured"].as_array().unwrap().last().unwrap(), true);
     assert_eq!(replay.get("commands")["nodes"], serde_json::json!(["n1", "n2", "n3"]));
+}
+
+#[test]
+fn nobody_is_sent_to_a_dead_leader_and_without_nodes_nothing_is_said_to_last() {
+    let replay = Replay::of(Recording::apps(), "limiter", USUAL);
+    // Without an end, the daemon refuses to answer if no node does.
+    let ask = || replay.get(&format!("findings?to_unix_ms={}", Timestamp::now().as_millisecond()));
+    let hot_key = |answer: &Value| {
+        answer["findings"].as_array().unwrap().iter().find(|found| found["kind"] == "hot_key").unwrap().clone()
+    };
+    let advice = || hot_key(&ask())["advice"].to_string();
+    assert!(advice().contains("run this on n2."), "{}", advice());
+    replay.stop("n2");
+    assert!(advice().contains("run this on the leader."), "{}", advice());
+    assert!(hot_key(&ask())["until_unix_ms"].is_null());
+
+    replay.stop("n1");
+    replay.stop("n3");
+    let (answer, found) = (ask(), hot_key(&ask()));
+    assert!(found["may_still_last"] == true && found["summary"].to_string().contains("was still so at"), "{found}");
+    assert!(serde_json::from_value::<Assessment>(answer).unwrap().has_warning());
 }
 
 #[test]

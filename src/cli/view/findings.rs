@@ -103,6 +103,9 @@ fn describe(finding: &Found, &Options { width, now, .. }: &Options) -> String {
     let mut lines = vec![match (finding.severity, finding.until_unix_ms) {
         (Severity::Warning, None) => format!("WARNING, since {}", ago(time(finding.since_unix_ms), now)),
         (Severity::Info, None) => "For your information".to_owned(),
+        (_, Some(until)) if finding.may_still_last => {
+            format!("Last seen {}; its end is not known", ago(time(until), now))
+        }
         (_, Some(until)) => format!("Ended {}", ago(time(until), now)),
     }];
     // Daemons of version 42c856e send only the keys, and not what people call them.
@@ -143,7 +146,8 @@ fn list(newest: &Found, ended: &[&Found], all: &Assessment, &Options { width, no
         let is_first = ended.iter().find(|other| other.id() == finding.id()).is_some_and(|first| first.is(finding));
         let is_its_errors = |other: &Found| other.kind == AnyKind::Errors && other.part_of == Some(finding.id());
         let errors = if is_first && all.findings.iter().any(is_its_errors) { "with errors: " } else { "" };
-        let line = format!("{:INDENT$}{since}–{until:.5}  {errors}{}", "", brief(finding));
+        let open = if finding.may_still_last { "or longer: " } else { "" };
+        let line = format!("{:INDENT$}{since}–{until:.5}  {open}{errors}{}", "", brief(finding));
         shorten(&escape(&line), width).into_owned()
     }));
     if ended.len() > ENDED {
@@ -155,4 +159,29 @@ fn list(newest: &Found, ended: &[&Found], all: &Assessment, &Options { width, no
     lines.push(format!("More: keyviz-fanout findings --from {from} --to {to}"));
     lines.push("For a post-mortem: keyviz-fanout report".to_owned());
     lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::findings::{
+        Background, Input, find_with,
+        tests::{MINUTE, START, cluster, writes},
+    };
+
+    #[test]
+    fn a_finding_whose_end_is_not_known_is_not_said_to_have_ended() {
+        let hot = writes(|row, window| if row == 7 && window >= 52 { 171_300 } else { 720 });
+        let input = Input { series: vec![(&hot).into()], cluster: cluster(), is_past: true, ..Input::default() };
+        let now = time(START + 105 * MINUTE);
+        let none = Findings { generated_at: now, step_ms: None, complete: true, findings: vec![], hottest: vec![] };
+        let answer = Assessment { findings: find_with(&input, Background::default()), ..(&none).into() };
+        let shown = |is_past| {
+            let mut out = Vec::new();
+            render_all(&answer, &Options { width: 100, now, is_terminal: false, is_past }, &mut out).unwrap();
+            String::from_utf8(out).unwrap()
+        };
+        assert!(shown(true).starts_with("Last seen 5m 0s ago; its end is not known\n"), "{}", shown(true));
+        assert!(shown(false).contains("11:52–12:40  or longer: 12/s"), "{}", shown(false));
+    }
 }
