@@ -110,9 +110,8 @@ impl Checked<'_> {
         let text = format!(
             "Latency, errors and hot reads of {node} are not known. This takes the {what} from its command line:"
         );
-        // What answered before has the right address. And a node that does not run tells nothing at any address.
-        let may_be_elsewhere = !own.needs_attention && self.failing(|node, _| node.role == Role::Own).is_none();
-        (own.cause == Cause::Token || may_be_elsewhere).then(|| with_init(text))
+        // What answered before has the right address.
+        (own.cause == Cause::Token || !own.needs_attention).then(|| with_init(text))
     }
 
     fn other_metrics(&self) -> Option<Hint> {

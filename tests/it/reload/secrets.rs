@@ -16,7 +16,7 @@ use crate::{
     fanout_redaction::assert_hidden,
     running::{DaemonProcess, get, keyviz},
     stub::{Script, Stub, ok_json, response, with_header},
-    support::TIMEOUT,
+    support::{TIMEOUT, side_by_side},
 };
 
 /// Secrets for the tests. No other text contains a part of them.
@@ -161,8 +161,12 @@ const MISTAKES: &[&str] = &[
 
 #[test]
 fn a_password_in_a_wrong_place_is_refused_and_never_shown() {
+    side_by_side(MISTAKES.chunks(MISTAKES.len().div_ceil(4)), assert_refused_and_hidden);
+}
+
+fn assert_refused_and_hidden(mistakes: &[&str]) {
     let verbose = VerboseDaemon::start(&format!("{PEERS}auth.mode = 'none'"), |_| ());
-    for mistake in MISTAKES {
+    for mistake in mistakes {
         let text = mistake.replace("SECRET", CANARY);
         fs::write(&verbose.daemon.file, format!("{BASE}auth.mode = 'none'\n{text}\n")).unwrap();
         for (asked, code, shown) in verbose.everything("") {
