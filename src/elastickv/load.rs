@@ -53,7 +53,15 @@ impl Load {
 
     /// The same without the counts that may be only noise. With them, a single key can be too high, but the sum of all is right.
     pub(crate) fn without_noise(&self) -> Self {
-        Self { parts: self.parts.map(|counts| Counts { reported: counts.without_noise(), ..counts }) }
+        let mut parts = self.parts.map(|counts| Counts { reported: counts.without_noise(), ..counts });
+        // Each change of a set writes its fence. A full list has only the members that were written last, with the counts of others.
+        for (fence, members) in [(Part::SetFence, Part::SetMember), (Part::SortedSetFence, Part::SortedSetMember)] {
+            let (fence, members) = (self.parts[fence as usize], &mut parts[members as usize]);
+            if fence.stored_keys > 0 {
+                members.reported = members.reported.min(fence.reported);
+            }
+        }
+        Self { parts }
     }
 }
 

@@ -21,6 +21,7 @@ use super::{
 };
 use crate::{
     counts,
+    counts::add_to,
     matrix::{Identities, Note, Row, Series},
 };
 
@@ -56,7 +57,7 @@ fn writes(counts: &mut Vec<Count>) -> (u64, Note) {
     counts.sort_unstable_by_key(|count| (count.input, count.note, count.order));
     counts.dedup_by(|later, kept| {
         let is_same = (later.input, later.note) == (kept.input, kept.note);
-        kept.value = kept.value.saturating_add(if is_same { later.value } else { 0 });
+        add_to(&mut kept.value, if is_same { later.value } else { 0 });
         is_same
     });
     if counts.iter().any(|count| count.note.group == 0 || count.note.term == 0) {
@@ -87,7 +88,7 @@ fn writes(counts: &mut Vec<Count>) -> (u64, Note) {
 fn sum(windows: impl Iterator<Item = (u64, Note)>) -> (u64, Note) {
     let (mut sum, mut cell, mut largest) = (0_u64, Note::default(), 1);
     for (value, note) in windows {
-        sum = sum.saturating_add(value);
+        add_to(&mut sum, value);
         let conflict = cell.conflict || note.conflict;
         if value >= largest {
             largest = value;

@@ -82,13 +82,16 @@ fn everything_that_clients_write_has_its_name_and_its_rate() {
 fn the_members_in_a_full_list_don_t_make_a_set_look_hotter() {
     let (network, daemon) = one_node();
     let members: Vec<_> = (10..73).map(|member| format!("!st|mem|\0\0\0\x06online{member}")).collect();
-    let mut keys = vec![(&b"!redis|txn-wide-set|online"[..], 200)];
-    keys.extend(members.iter().map(|member| (member.as_bytes(), 17)));
-    let mut full = list(&keys);
-    (full["sampled_n"], full["error_bound"]) = (json!(200 + 63 * 17), json!((200 + 63 * 17) / 64));
-    network.set_answer(A, HOT_KEYS_PATH, ok(&full));
-    let hottest = &ask(&daemon, "route_id=2&label=redis").json()["users"][0];
-    assert_eq!((&hottest["name"], &hottest["requests"]), (&json!("online (set)"), &json!(200 - 17)));
+    for noise in [6, 17] {
+        let mut keys = vec![(&b"!redis|txn-wide-set|online"[..], 200)];
+        keys.extend(members.iter().map(|member| (member.as_bytes(), noise)));
+        let mut full = list(&keys);
+        (full["sampled_n"], full["error_bound"]) = (json!(200 + 63 * noise), json!((200 + 63 * noise) / 64));
+        network.set_answer(A, HOT_KEYS_PATH, ok(&full));
+        let hottest = &ask(&daemon, "route_id=2&label=redis").json()["users"][0];
+        assert_eq!(hottest["name"], "online (set)");
+        assert!((200 - noise..=200).contains(&hottest["requests"].as_u64().unwrap()), "{hottest}");
+    }
 }
 
 /// One `SET` writes the fences of all types. Of most keys, nodes sample only one stored key.
