@@ -140,8 +140,10 @@ impl Checked<'_> {
         self.lacks_labels.then(|| text(format!("{lack} {step}")))
     }
 
+    /// A node that does not run has no metrics at any address, so no setting helps there.
     fn lacking_metrics(&self) -> impl Iterator<Item = &SourceState> {
-        self.sources.iter().filter(|state| state.source == SourceKind::Metrics && !state.ok)
+        let lacking = self.sources.iter().filter(|state| state.source == SourceKind::Metrics && !state.ok);
+        lacking.filter(|state| !self.nodes.iter().any(|node| node.is_unreached(&state.node)))
     }
 
     /// The nodes that have just failed in this way. `None` if there are none.

@@ -84,6 +84,11 @@ impl Node {
         own.or_else(|| self.listed_id.clone())
     }
 
+    /// What people call it.
+    pub(crate) fn id_or_name(&self) -> String {
+        self.id().unwrap_or_else(|| self.name.clone())
+    }
+
     /// Whether it has not answered lately.
     pub(crate) fn is_failing(&self) -> bool {
         self.state.get().failing.is_some()

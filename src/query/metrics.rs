@@ -89,7 +89,7 @@ fn commands_of(answer: Answer, step_ms: i64, snapshot: &Snapshot) -> Commands {
 
 /// An old incident is judged by the nodes that were members then. Where that is not recorded, it is those of today.
 fn add_members(commands: &mut Commands, roster: &Roster, snapshot: &Snapshot) {
-    let asked = snapshot.each_once().into_iter().map(|node| node.id().unwrap_or_else(|| node.name.clone()));
+    let asked = snapshot.each_once().into_iter().map(|node| node.id_or_name());
     let mut today: BTreeSet<_> = asked.chain(snapshot.unlisted()).collect();
     for (number, node) in roster.nodes() {
         let Some(was_member) = roster.membership(number) else { continue };

@@ -171,7 +171,7 @@ impl Sources {
                 needs_attention: None,
             }),
         };
-        self.note(snapshot, hot_keys_key(snapshot, node), name(node), outcome);
+        self.note(snapshot, hot_keys_key(snapshot, node), node.id_or_name(), outcome);
     }
 
     /// The state of each source that the configuration wants, the metrics first.
@@ -187,8 +187,10 @@ impl Sources {
     /// Each source that the configuration wants, and what its node is called.
     fn wanted(&self, snapshot: &Snapshot) -> Vec<(Key, String)> {
         let metrics = self.metrics_sources(snapshot).into_iter();
-        let metrics = metrics.map(|source| (metrics_key(&source), source.node.as_deref().map_or(OWN.into(), name)));
-        let hot_keys = with_hot_keys(snapshot).into_iter().map(|node| (hot_keys_key(snapshot, &node), name(&node)));
+        let metrics =
+            metrics.map(|source| (metrics_key(&source), source.node.as_deref().map_or(OWN.into(), Node::id_or_name)));
+        let hot_keys =
+            with_hot_keys(snapshot).into_iter().map(|node| (hot_keys_key(snapshot, &node), node.id_or_name()));
         metrics.chain(hot_keys).collect()
     }
 
@@ -197,7 +199,7 @@ impl Sources {
         let own = self.known().get(&(SourceKind::Metrics, String::new())).map(|known| known.state.node.clone());
         let mut sources = MetricsSource::all(snapshot);
         if sources.first().is_some_and(|first| first.node.is_none()) {
-            sources.retain(|source| source.node.as_deref().map(name) != own || source.is_own);
+            sources.retain(|source| source.node.as_deref().map(Node::id_or_name) != own || source.is_own);
         }
         sources
     }
@@ -230,7 +232,7 @@ impl Sources {
         let message = problem.message.clone();
         // If this daemon was too busy to ask, nothing is known that was not known before.
         if failures.is_empty() || failures.iter().any(|(_, failure)| failure.reason != Reason::Overload) {
-            let node = source.node.as_deref().map(name).or(known_as).unwrap_or_else(|| OWN.to_owned());
+            let node = source.node.as_deref().map(Node::id_or_name).or(known_as).unwrap_or_else(|| OWN.to_owned());
             self.note(&context.snapshot, key, node, Err(problem));
         }
         Err(message)
@@ -319,10 +321,6 @@ impl Problem {
             needs_attention: (!is_broken).then_some(false),
         }
     }
-}
-
-fn name(node: &Node) -> String {
-    node.id().unwrap_or_else(|| node.name.clone())
 }
 
 fn metrics_key(source: &MetricsSource) -> Key {
