@@ -211,7 +211,7 @@ pub(super) fn add(found: &mut Found, missing: &BTreeSet<String>) {
         Some(Subject::Node { id }) => Some(id),
         _ => found.leader.as_ref(),
     };
-    // The leader of the newest window may have died since. Then nobody is sent to it.
+    // The leader of the newest window may have died since. Then it has no clients, and can take none.
     let living = found.leader.as_deref().filter(|leader| !missing.contains(*leader));
     let leader = living.map_or_else(|| "the leader".to_owned(), |it| format!("the leader, {}", escape(it)));
     let fill = |text: &str| {

@@ -26,6 +26,15 @@ pub(crate) struct Quiet {
     pub(crate) text: String,
 }
 
+/// The nodes that did not answer.
+#[derive(Default)]
+pub(crate) struct Missing {
+    /// Their ids, or their names if the ids are not known.
+    pub(crate) nodes: BTreeSet<String>,
+    /// Whether these are all nodes of the cluster.
+    pub(crate) is_all: bool,
+}
+
 /// How many of the newest windows can be compared with each other.
 pub(super) fn comparable(timeline: &Timeline<'_>) -> usize {
     timeline.breaks.iter().rev().take_while(|is_break| !**is_break).count()
@@ -37,20 +46,23 @@ impl Quiet {
         windows: usize,
         metrics: Option<&Metrics>,
         beginning: Option<&Beginning>,
-        missing: &BTreeSet<String>,
+        missing: &Missing,
         has_all: bool,
     ) -> Self {
         if let Some(beginning) = beginning {
             return Self { known: false, text: too_new(beginning) };
         }
-        let missing: Vec<_> = missing.iter().map(|node| escape(node)).collect();
+        let nodes: Vec<_> = missing.nodes.iter().map(|node| escape(node)).collect();
         let unknown = match windows {
             0 => Some("There is no data, so nobody knows whether something is unusual.".to_owned()),
             1..NEEDED => Some(format!(
                 "It is too early to tell: a finding needs {NEEDED} windows, and only {windows} can be compared."
             )),
-            _ if !missing.is_empty() => {
-                Some(format!("The traffic of {} is not known. The rest is as usual.", listed(&missing)))
+            _ if missing.is_all => {
+                Some("No node answers, so nothing is known about the time after the history.".to_owned())
+            }
+            _ if !nodes.is_empty() => {
+                Some(format!("The traffic of {} is not known. The rest is as usual.", listed(&nodes)))
             }
             _ if !has_all => Some("Only a part of the traffic was searched. That part is as usual.".to_owned()),
             _ => None,

@@ -1,6 +1,6 @@
 //! The pipeline: gives each series to the rules, lets `correlate` say what explains what, and adds the texts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::{
     Background, Cluster, Input, Traffic, advice,
@@ -14,7 +14,7 @@ use super::{
     of_keys::OfKeys,
     of_metrics::{Beginning, Metrics},
     of_ranges::Ranges,
-    quiet::{Quiet, comparable},
+    quiet::{Missing, Quiet, comparable},
     returning::{Habit, Returns, returning},
     summary::add_texts,
     timeline::Timeline,
@@ -42,8 +42,6 @@ pub(crate) struct Search {
     /// The end of the newest window, Unix milliseconds.
     newest: Option<i64>,
     pub(crate) baselines: Baselines,
-    /// The nodes that did not answer.
-    pub(crate) missing: BTreeSet<String>,
 }
 
 impl Search {
@@ -123,17 +121,18 @@ impl Search {
     }
 
     /// What to say if no warning lasts. `has_data`: some windows are in the wanted time.
-    pub(crate) fn quiet(&self, has_data: bool, has_all: bool) -> Quiet {
+    pub(crate) fn quiet(&self, missing: &Missing, has_data: bool, has_all: bool) -> Quiet {
         let lately = self.newest.map(|newest| newest.saturating_sub(self.step_ms.saturating_mul(4)));
         let metrics = self.metrics.as_ref().filter(|metrics| metrics.commands.ends().last().copied() >= lately);
         let beginning = self.beginning.as_ref().filter(|_| has_data && metrics.is_some());
-        Quiet::new(if has_data { self.windows } else { 0 }, metrics, beginning, &self.missing, has_all)
+        Quiet::new(if has_data { self.windows } else { 0 }, metrics, beginning, missing, has_all)
     }
 
     /// The wanted findings, the most important one first, and what comes each day or week. `returns` tells whether a finding does, and
     /// whether it has never missed.
     pub(crate) fn finish(
         mut self,
+        missing: &Missing,
         is_wanted: impl Fn(&Found) -> bool,
         returns: impl Fn(&Found) -> Option<(Returns, bool)>,
     ) -> (Vec<Found>, Vec<Habit>) {
@@ -161,7 +160,7 @@ impl Search {
         for found in findings.iter_mut().chain(habits.iter_mut().map(|habit| &mut habit.finding)) {
             found.part_of.take_if(|cause| !ids.contains(cause));
             add_texts(found, commands, *hides_keys);
-            advice::add(found, &self.missing);
+            advice::add(found, &missing.nodes);
         }
         (findings, returning(habits, self.step_ms))
     }

@@ -105,6 +105,8 @@ pub(crate) struct Assessment {
     #[serde(default)]
     pub(crate) missing_nodes: BTreeSet<String>,
     #[serde(default)]
+    pub(crate) no_node_answers: bool,
+    #[serde(default)]
     pub(crate) restarts: Option<Restarts>,
     /// Earlier daemons don't tell.
     #[serde(default)]
@@ -119,9 +121,10 @@ impl Assessment {
         self.findings.iter().filter(|finding| finding.part_of.is_none())
     }
 
-    /// Whether a warning lasts. While nodes don't answer, one whose end is not known counts, too.
+    /// Whether a warning lasts. If no node answers, one whose end is not known counts, too.
     pub(crate) fn has_warning(&self) -> bool {
-        let may_last = |found: &Found| !self.complete && found.may_still_last && found.severity == Severity::Warning;
+        let may_last =
+            |found: &Found| self.no_node_answers && found.may_still_last && found.severity == Severity::Warning;
         self.findings.iter().any(|found| found.is_urgent() || may_last(found))
     }
 
@@ -152,6 +155,7 @@ impl From<&Findings> for Assessment {
             hottest: hottest.clone(),
             returning: Vec::new(),
             missing_nodes: BTreeSet::new(),
+            no_node_answers: false,
             restarts: None,
             quiet: None,
             baselines: None,

@@ -17,7 +17,7 @@ use super::{
     returning,
 };
 use crate::{
-    findings::{self, Background, Found, Group, Input, Member, Metrics, Search, Traffic},
+    findings::{self, Background, Found, Group, Input, Member, Metrics, Missing, Search, Traffic},
     history::{self, Counted, Event, History, Leader, Wanted},
     matrix::{InvalidQuery, MAX_ROWS, MatrixQuery, Series, Sum, Table, first, series},
     merge::Merged,
@@ -185,7 +185,8 @@ impl Asking {
 
     fn note_missing(&mut self, block: &FanoutBlock) {
         self.lacks_a_node |= !block.complete;
-        self.lacks_all_nodes |= has_no_answer(block);
+        // Often only the nodes are asked whose windows are not recorded, and that can be just the one that is down.
+        self.lacks_all_nodes |= has_no_answer(block) && block.expected >= self.cluster.nodes;
         for node in block.nodes.iter().filter(|node| node.counts && !node.ok) {
             let id = self.missing_nodes.entry(node.node.clone()).or_default();
             *id = node.node_id.clone().or(id.take());
@@ -225,12 +226,12 @@ impl Asking {
     }
 
     fn answer(mut self, history: Option<&History>, now_ms: i64) -> Assessment {
-        let missing_nodes: BTreeSet<_> = self.missing_nodes.into_iter().map(|(name, id)| id.unwrap_or(name)).collect();
-        self.search.missing.clone_from(&missing_nodes);
-        let quiet = self.search.quiet(self.has_data, !self.lacks_a_series && self.query.series.is_none());
+        let nodes = self.missing_nodes.into_iter().map(|(name, id)| id.unwrap_or(name)).collect();
+        let missing = Missing { nodes, is_all: self.lacks_all_nodes };
+        let quiet = self.search.quiet(&missing, self.has_data, !self.lacks_a_series && self.query.series.is_none());
         let baselines = std::mem::take(&mut self.search.baselines);
         let returns = |found: &Found| returning::returns(history?, found, now_ms);
-        let (findings, returning) = self.search.finish(|found| self.query.includes(found), returns);
+        let (findings, returning) = self.search.finish(&missing, |found| self.query.includes(found), returns);
         Assessment {
             generated_at: Timestamp::now(),
             step_ms: self.step_ms,
@@ -238,7 +239,8 @@ impl Asking {
             findings,
             hottest: self.hottest,
             returning,
-            missing_nodes,
+            missing_nodes: missing.nodes,
+            no_node_answers: missing.is_all,
             restarts: Restarts::new(&self.events, self.query.from_unix_ms, self.query.to_unix_ms, now_ms),
             quiet: Some(quiet),
             baselines: Some(baselines),

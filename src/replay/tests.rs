@@ -50,6 +50,22 @@ fn nobody_is_sent_to_a_dead_leader_and_without_nodes_nothing_is_said_to_last() {
     assert!(serde_json::from_value::<Assessment>(answer).unwrap().has_warning());
 }
 
+/// Just after recording, only the node that is down is asked for new windows.
+#[test]
+fn one_node_that_is_down_ends_no_finding() {
+    let (apps, scenario) = (Recording::apps(), Recording::apps().scenario("limiter"));
+    let replay = Replay::new(apps, scenario.from_unix_ms - USUAL * apps.step_ms(), "");
+    replay.play_until(scenario.from_unix_ms + apps.step_ms());
+    replay.stop("n3");
+    replay.play_until(scenario.to_unix_ms);
+    for target in ["findings".to_owned(), format!("findings?to_unix_ms={}", scenario.to_unix_ms - apps.step_ms())] {
+        let answer = replay.get(&target);
+        assert_eq!((&answer["missing_nodes"][0], &answer["no_node_answers"]), (&"n3".into(), &false.into()));
+    }
+    let kinds: Vec<_> = replay.warnings().iter().map(|warning| warning["kind"].clone()).collect();
+    assert!(kinds.contains(&"node_down".into()) && kinds.contains(&"hot_key".into()), "{kinds:?}");
+}
+
 #[test]
 fn the_findings_of_the_alerts_can_be_had_without_a_search() {
     let replay = Replay::new(Recording::apps(), Recording::apps().scenario("limiter").from_unix_ms, "");

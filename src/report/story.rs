@@ -65,7 +65,8 @@ impl Story {
         if let Some(picture) = &self.by_pattern {
             blocks.extend(["## What applications wrote".to_owned(), block("text", picture)]);
         }
-        let comes_back = if finding.until_unix_ms.is_some() { " if it comes back" } else { "" };
+        let comes_back =
+            if finding.until_unix_ms.is_some() && !finding.may_still_last { " if it comes back" } else { "" };
         blocks.extend((!finding.advice.is_empty()).then(|| format!("## What helps{comes_back}")));
         for advice in &finding.advice {
             blocks.push(sentences(&advice.text));

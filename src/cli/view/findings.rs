@@ -95,6 +95,11 @@ pub(super) fn restarted(Restarts { nodes, summary, .. }: &Restarts) -> String {
     format!("{}. {logs} why.", escape(summary))
 }
 
+/// What comes before the time of its end, which is not always known.
+pub(super) fn ended_word(finding: &Found) -> &'static str {
+    if finding.may_still_last { "Last seen" } else { "Ended" }
+}
+
 fn time(unix_ms: i64) -> Timestamp {
     Timestamp::from_millisecond(unix_ms).unwrap_or_default()
 }
@@ -103,10 +108,7 @@ fn describe(finding: &Found, &Options { width, now, .. }: &Options) -> String {
     let mut lines = vec![match (finding.severity, finding.until_unix_ms) {
         (Severity::Warning, None) => format!("WARNING, since {}", ago(time(finding.since_unix_ms), now)),
         (Severity::Info, None) => "For your information".to_owned(),
-        (_, Some(until)) if finding.may_still_last => {
-            format!("Last seen {}; its end is not known", ago(time(until), now))
-        }
-        (_, Some(until)) => format!("Ended {}", ago(time(until), now)),
+        (_, Some(until)) => format!("{} {}", ended_word(finding), ago(time(until), now)),
     }];
     // Daemons of version 42c856e send only the keys, and not what people call them.
     let names = if finding.top_names.is_empty() { &finding.top_keys } else { &finding.top_names };
@@ -181,7 +183,7 @@ mod tests {
             render_all(&answer, &Options { width: 100, now, is_terminal: false, is_past }, &mut out).unwrap();
             String::from_utf8(out).unwrap()
         };
-        assert!(shown(true).starts_with("Last seen 5m 0s ago; its end is not known\n"), "{}", shown(true));
+        assert!(shown(true).starts_with("Last seen 5m 0s ago\n"), "{}", shown(true));
         assert!(shown(false).contains("11:52–12:40  or longer: 12/s"), "{}", shown(false));
     }
 }

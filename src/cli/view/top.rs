@@ -6,7 +6,7 @@ use super::{
     Answer, Leaders, Row,
     about::{About, ESTIMATE},
     answer::missing_nodes,
-    findings::restarted,
+    findings::{ended_word, restarted},
     text::{ago, clock, fit, rate, shorten, span, wrap},
 };
 use crate::{
@@ -139,7 +139,7 @@ fn findings(answer: &Assessment, width: usize, now: Timestamp) -> Vec<(Style, St
         let ended = answer.incidents().find_map(|finding| Some((finding.until_unix_ms?, finding)));
         let ended = ended.map(|(until, finding)| {
             let until = Timestamp::from_millisecond(until).unwrap_or_default();
-            (Style::Hint, format!("Ended {}: {}", ago(until, now), escape(&finding.summary)))
+            (Style::Hint, format!("{} {}: {}", ended_word(finding), ago(until, now), escape(&finding.summary)))
         });
         let nothing = if restarted.is_empty() { "Nothing unusual now." } else { "Nothing else is unusual now." };
         let nothing = answer.quiet.as_ref().filter(|quiet| !quiet.known).map_or(nothing, |quiet| &quiet.text);

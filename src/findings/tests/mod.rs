@@ -14,7 +14,8 @@ mod text;
 use std::ops::Range;
 
 use super::{
-    AnyKind, Background, Cluster, Finding, Found, Input, Kind, Metrics, Search, Severity, find, find_with, measures,
+    AnyKind, Background, Cluster, Finding, Found, Input, Kind, Metrics, Missing, Search, Severity, find, find_with,
+    measures,
 };
 use crate::{
     matrix::{Identities, RowMeta, Series},
@@ -76,7 +77,7 @@ pub(crate) fn found_in_metrics(commands: &Commands) -> Vec<Found> {
 }
 
 fn found_with_health(commands: &Commands, health: &Health, background: Background) -> Vec<Found> {
-    searched(commands, health, background).finish(|_| true, |_| None).0
+    searched(commands, health, background).finish(&Missing::default(), |_| true, |_| None).0
 }
 
 fn searched(commands: &Commands, health: &Health, background: Background) -> Search {

@@ -145,7 +145,7 @@ fn a_command_that_has_just_become_slow_is_no_all_clear() {
         let slow = [&[0; 40][..], &slow].concat();
         let fast = slow.iter().map(|count| 6000 - count).collect();
         let commands = Commands::of(&[("n1", "redis:SET:done:2500", fast), ("n1", "redis:SET:done:250000", slow)]);
-        searched(&commands, &Health::default(), Background::default()).quiet(true, true)
+        searched(&commands, &Health::default(), Background::default()).quiet(&Missing::default(), true, true)
     };
     let now = quiet([0, 0, 0, 6000]);
     assert!(!now.known && now.text.starts_with("In the newest window, SET takes much longer than usual."), "{now:?}");

@@ -165,7 +165,7 @@ export const SCENES: Record<string, Incident> = {
       summary: "All writes fell from {before}/s to {now}/s at 11:41 UTC and are still low.",
       advice: [
         say(
-          "Read the clients' logs: do they run, get errors, or wait? If they wait, check the CPU and the disk of the nodes. All nodes have reported, so no data is missing here.",
+          "Read the clients' logs: do they run, get errors, or wait? If they wait, check the CPU and the disk of the nodes. All nodes counted in these windows, so this is no gap in the data.",
         ),
       ],
     },

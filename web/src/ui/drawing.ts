@@ -192,7 +192,8 @@ const turns = computed(() => {
   const { kind, since_unix_ms: since, until_unix_ms: until } = found;
   // Another leader does not change the traffic, so there is nothing to see.
   if (kind === "leader_skew") return [];
-  const ended = until === null ? [] : [{ time: until, name: `Ended ${clock(until)}` }];
+  const word = found.may_still_last ? "Last seen" : "Ended";
+  const ended = until === null ? [] : [{ time: until, name: `${word} ${clock(until)}` }];
   return [{ time: since, name: `${kind === "errors" ? "Errors began" : "Began"} ${clock(since)}` }, ...ended];
 });
 
