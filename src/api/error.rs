@@ -103,6 +103,11 @@ impl ApiError {
         Self::new(status, code, format!("the local node: {message}"))
     }
 
+    /// Adds what the caller can do instead.
+    pub(super) fn with_step(self, step: &str) -> Self {
+        Self { message: format!("{}. {step}", self.message), ..self }
+    }
+
     pub(super) fn with_fanout(self, block: FanoutBlock) -> Self {
         Self { fanout: Some(Box::new(block)), ..self }
     }

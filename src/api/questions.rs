@@ -16,7 +16,7 @@ use crate::{
     history::History,
     matrix::{By, InvalidQuery, first},
     node_metrics::Counters,
-    nodes::{Answers, AskedFor, Caller, Context, Failure, Question, Snapshot},
+    nodes::{Answers, AskedFor, Caller, Context, Failure, Question, Reason, Snapshot},
     query::{
         AboutKeys, Assessment, CellQuery, FindingsQuery, NoCell, cluster_cell, cluster_findings, commands_answer,
         recorded_hot_keys, recorded_keys, recorded_patterns, recorded_signals,
@@ -185,7 +185,15 @@ pub(super) async fn find(access: &Access, query: FindingsQuery) -> Result<Assess
     let may_see_keys = history.is_some() && access.history_with_keys().await.is_ok();
     let context = context(access).await?;
     let findings = cluster_findings(&context, (history.as_ref(), access.earlier_days()), query, may_see_keys).await;
-    findings.map_err(|none| ApiError::from(&none))
+    findings.map_err(|none| {
+        let (error, nodes) = (ApiError::from(&none), &none.block.nodes);
+        let is_outage = nodes.iter().any(|node| node.reason.is_some_and(Reason::is_outage));
+        if is_outage && none.refused.is_none() && history.is_some() && query.to_unix_ms.is_none() {
+            error.with_step("`keyviz-fanout findings --to 0s` tells what was last seen")
+        } else {
+            error
+        }
+    })
 }
 
 /// `/admin/api/v1/keyviz/history`: for other daemons that record. Only they know what to do with it.

@@ -307,7 +307,9 @@ pub(super) struct QueryArgs {
 }
 
 #[derive(Debug, Args)]
-#[command(after_help = "Exits with 1 if a warning lasts, and with 2 if this can't be found out.")]
+#[command(
+    after_help = "Exits with 1 if a warning lasts, or lasted when the last node stopped answering, and with 2 if this can't be found out."
+)]
 pub(super) struct FindingsArgs {
     /// Start: 15m (ago), 15:02 or "2026-11-23 03:00" (UTC), or a Unix time [default: 24 hours ago]
     #[arg(long, value_name = "TIME")]

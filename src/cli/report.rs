@@ -96,7 +96,7 @@ fn choose(args: &ReportArgs, client: &Client) -> Result<String> {
     let others = others.join("\n");
     match newest {
         Some(newest) => {
-            let message = format!("this is about {}. Others:\n{others}", escape(&brief(newest)));
+            let message = format!("this report is about: {}. Others:\n{others}", escape(&brief(newest)));
             print_message(Level::Info, if others.is_empty() { "" } else { &message });
             Ok(answer.link(newest))
         }

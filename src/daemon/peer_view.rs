@@ -66,8 +66,8 @@ impl PeerView {
 
     /// Whether this is the node with this id or name, and it was just not reached.
     pub(super) fn is_unreached(&self, id_or_name: &str) -> bool {
-        let is_missed = self.last_error.as_ref().is_some_and(|error| error.reason.reach() == Reach::Missed);
-        is_missed && self.asked.as_ref().is_some_and(|node| node.id_or_name() == id_or_name)
+        let is_outage = self.last_error.as_ref().is_some_and(|error| error.reason.is_outage());
+        is_outage && self.asked.as_ref().is_some_and(|node| node.id_or_name() == id_or_name)
     }
 
     /// Asks the node for a small matrix, and replaces the last known error by the result.

@@ -130,8 +130,12 @@ const SLOW_LEADER: Words = (
 );
 const DOWN: Words = (
     "Look whether NODE runs, read its log, and start it again.",
-    "If it runs, check the network: `keyviz-fanout peers` says what fails. The cluster works as long as most of its nodes do, so \
-     don't restart another one now.",
+    "If it runs, check the network: `keyviz-fanout peers` says what fails. The cluster works only while most of its nodes do. So \
+     start each node that is down, and don't restart one that runs.",
+);
+const BACK: Words = (
+    "Read the log of NODE: it says why the node was down.",
+    "Until it has caught up, don't restart another node. This warning ends after some windows, unless it fails again.",
 );
 const BEHIND: Words = (
     "Check the disk and the network of NODE.",
@@ -195,6 +199,7 @@ fn words(found: &Found) -> (Words, bool) {
                 SLOW_NODE
             }
         }
+        (Kind::NodeDown, _) if found.evidence.answers_again => BACK,
         (Kind::NodeDown, _) => DOWN,
         (Kind::NodeBehind, _) => BEHIND,
         (Kind::Elections, _) => ELECTIONS,

@@ -191,6 +191,17 @@ pub(super) fn effect(commands: &Commands, of: &Found) -> Option<String> {
     are_same.then(|| format!("Clients{whose} {wait} no longer than before.{note}"))
 }
 
+/// Whether the nodes that tell their requests in these `times` still do at the end of the finding. What a node told before it died
+/// says nothing about the time after that.
+fn is_measured_to_the_end(commands: &Commands, of: &Found, times: &[Range<usize>; 2]) -> bool {
+    let ([before, during], ends) = (times.clone(), commands.ends());
+    let lag_ms = of.until_unix_ms.unwrap_or(of.evidence.newest_unix_ms).saturating_sub(ends[during.end - 1]);
+    let newest = during.end - MIN_WINDOWS..during.end;
+    // The metrics of a window can be recorded after its traffic.
+    usize::try_from(lag_ms / commands.step_ms.max(1)).unwrap_or_default() < MIN_WINDOWS
+        && commands.partial(&[before, during, newest]) == commands.partial(times)
+}
+
 /// What has changed for clients since a finding began.
 pub(crate) struct Effects {
     /// The commands that fail much more often, each with the share of its requests. The largest share first.
@@ -199,7 +210,7 @@ pub(crate) struct Effects {
     pub(crate) slower: Vec<Slower>,
     /// Whether clients notice nothing.
     pub(crate) are_same: bool,
-    /// Whether the times of any requests could be compared.
+    /// Whether the times of any requests could be compared, up to the end of the finding.
     pub(crate) has_times: bool,
     /// Which nodes all this is about. `None`: all.
     pub(crate) partial: Option<Partial>,
@@ -235,7 +246,9 @@ impl Effects {
         let compared: Vec<_> = compared.collect();
         // If a command has no time any more, it may hang.
         let are_same = compared.iter().all(|(slower, _)| slower.as_ref().is_some_and(Slower::is_same));
-        let has_times = compared.iter().any(|(slower, _)| slower.is_some()) && of.has_measured_clients();
+        let has_times = compared.iter().any(|(slower, _)| slower.is_some())
+            && of.has_measured_clients()
+            && is_measured_to_the_end(commands, of, &times);
         let are_same = are_same && has_times;
         let slower = compared.into_iter().filter_map(|(slower, rate)| Some((slower?, *rate)));
         let clearly = slower.filter(|(slower, _)| slower.factor() >= EFFECT_FACTOR && slower.rise_ms() >= EFFECT_MS);

@@ -91,6 +91,8 @@ pub(crate) struct Evidence {
     pub(super) is_in_bursts: bool,
     /// The end of the newest window that was searched.
     pub(super) newest_unix_ms: i64,
+    /// Whether the node that was down has just answered. Its finding lasts for some more windows, because it may crash again.
+    pub(super) answers_again: bool,
     /// Whether it was as high or as low on earlier days.
     pub(crate) is_done_before: bool,
     /// The limit that the configuration gives it, requests per second.
@@ -161,7 +163,9 @@ impl Found {
     pub(super) fn of(kind: AnyKind, series: Series, line: &Line<'_>, seen: &Seen) -> Self {
         let Line { timeline, values, whole, .. } = *line;
         let (episode, (since, end)) = (&seen.episode, timeline.times(&seen.episode.columns));
-        let until = (episode.end != End::Lasts || line.is_past).then_some(end);
+        let is_known_to_last =
+            episode.end == End::Lasts && !line.is_past && !timeline.has_gap_after(episode.columns.end - 1);
+        let until = (!is_known_to_last).then_some(end);
         let known: Vec<usize> = episode.columns.clone().filter(|column| !values[*column].is_nan()).collect();
         let during: Vec<f32> = known.iter().map(|column| values[*column]).collect();
         let mean = during.iter().sum::<f32>() / size(during.len().max(1));

@@ -1,6 +1,9 @@
 //! What [`find`](super::find) needs to know.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use super::earlier::Earlier;
 use crate::{
@@ -115,6 +118,14 @@ pub(crate) struct Background {
     /// Findings about keys say only in which range the keys are. For callers who may not see keys, a cluster with a hot key would
     /// look well without these findings.
     pub(crate) hides_keys: bool,
+}
+
+/// Which nodes have answered for this search: their ids, or their names if the ids are not known. One that was not asked is in no list.
+#[derive(Default)]
+pub(crate) struct Presence {
+    pub(crate) answering: BTreeSet<String>,
+    pub(crate) missing: BTreeSet<String>,
+    pub(crate) no_node_answers: bool,
 }
 
 /// The Raft group of a row. It never changes.

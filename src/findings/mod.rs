@@ -60,11 +60,11 @@ pub(crate) use curve::{Curve, Point};
 pub(crate) use earlier::{Day, EARLIER_DAYS, Earlier, LATELY_MS, Source};
 pub(crate) use effects::Effects;
 pub(crate) use found::Found;
-pub(crate) use input::Background;
+pub(crate) use input::{Background, Presence};
 pub(crate) use kind::AnyKind;
 pub(crate) use numbers::count;
 pub(crate) use of_metrics::Metrics;
-pub(crate) use quiet::{Missing, Quiet};
+pub(crate) use quiet::Quiet;
 pub(crate) use released::{converted, released};
 pub(crate) use returning::{EARLY_OR_LATE_MS, Habit};
 pub(crate) use rules::measures;
@@ -81,5 +81,5 @@ pub fn find(input: &Input<'_>) -> Vec<Finding> {
 pub(crate) fn find_with(input: &Input<'_>, background: Background) -> Vec<Found> {
     let mut search = Search::new(background);
     search.add(input);
-    search.finish(&Missing::default(), |_| true, |_| None).0
+    search.finish(&Presence::default(), |_| true, |_| None).0
 }

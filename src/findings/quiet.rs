@@ -1,12 +1,13 @@
 //! What to say if no warning lasts. Without enough data, that is no all-clear.
 
-use std::{collections::BTreeSet, slice};
+use std::slice;
 
 use serde::{Deserialize, Serialize};
 
 use super::{
     baseline::MIN_MEMORY,
     episode::MIN_WINDOWS,
+    input::Presence,
     kind::AnyKind,
     of_metrics::{Beginning, Metrics},
     timeline::Timeline,
@@ -26,43 +27,34 @@ pub(crate) struct Quiet {
     pub(crate) text: String,
 }
 
-/// The nodes that did not answer.
-#[derive(Default)]
-pub(crate) struct Missing {
-    /// Their ids, or their names if the ids are not known.
-    pub(crate) nodes: BTreeSet<String>,
-    /// Whether these are all nodes of the cluster.
-    pub(crate) is_all: bool,
-}
-
 /// How many of the newest windows can be compared with each other.
 pub(super) fn comparable(timeline: &Timeline<'_>) -> usize {
     timeline.breaks.iter().rev().take_while(|is_break| !**is_break).count()
 }
 
 impl Quiet {
-    /// `windows` can be compared with each other. The `missing` nodes do not answer, and without `has_all`, a series is missing.
+    /// `windows` can be compared with each other. Without `has_all`, a series is missing.
     pub(super) fn new(
         windows: usize,
         metrics: Option<&Metrics>,
         beginning: Option<&Beginning>,
-        missing: &Missing,
+        nodes: &Presence,
         has_all: bool,
     ) -> Self {
         if let Some(beginning) = beginning {
             return Self { known: false, text: too_new(beginning) };
         }
-        let nodes: Vec<_> = missing.nodes.iter().map(|node| escape(node)).collect();
+        let missing: Vec<_> = nodes.missing.iter().map(|node| escape(node)).collect();
         let unknown = match windows {
             0 => Some("There is no data, so nobody knows whether something is unusual.".to_owned()),
             1..NEEDED => Some(format!(
                 "It is too early to tell: a finding needs {NEEDED} windows, and only {windows} can be compared."
             )),
-            _ if missing.is_all => {
+            _ if nodes.no_node_answers => {
                 Some("No node answers, so nothing is known about the time after the history.".to_owned())
             }
-            _ if !nodes.is_empty() => {
-                Some(format!("The traffic of {} is not known. The rest is as usual.", listed(&nodes)))
+            _ if !missing.is_empty() => {
+                Some(format!("The traffic of {} is not known. The rest is as usual.", listed(&missing)))
             }
             _ if !has_all => Some("Only a part of the traffic was searched. That part is as usual.".to_owned()),
             _ => None,

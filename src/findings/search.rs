@@ -3,18 +3,19 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Background, Cluster, Input, Traffic, advice,
+    Background, Cluster, Input, Presence, Traffic, advice,
     correlate::{self, Context},
     effects::{Election, elections},
     found::Found,
     grid::Grid,
     keys::Keys,
+    kind::AnyKind,
     leaders::{self, Groups},
     leaders_apart,
     of_keys::OfKeys,
     of_metrics::{Beginning, Metrics},
     of_ranges::Ranges,
-    quiet::{Missing, Quiet, comparable},
+    quiet::{Quiet, comparable},
     returning::{Habit, Returns, returning},
     summary::add_texts,
     timeline::Timeline,
@@ -121,18 +122,18 @@ impl Search {
     }
 
     /// What to say if no warning lasts. `has_data`: some windows are in the wanted time.
-    pub(crate) fn quiet(&self, missing: &Missing, has_data: bool, has_all: bool) -> Quiet {
+    pub(crate) fn quiet(&self, nodes: &Presence, has_data: bool, has_all: bool) -> Quiet {
         let lately = self.newest.map(|newest| newest.saturating_sub(self.step_ms.saturating_mul(4)));
         let metrics = self.metrics.as_ref().filter(|metrics| metrics.commands.ends().last().copied() >= lately);
         let beginning = self.beginning.as_ref().filter(|_| has_data && metrics.is_some());
-        Quiet::new(if has_data { self.windows } else { 0 }, metrics, beginning, missing, has_all)
+        Quiet::new(if has_data { self.windows } else { 0 }, metrics, beginning, nodes, has_all)
     }
 
     /// The wanted findings, the most important one first, and what comes each day or week. `returns` tells whether a finding does, and
     /// whether it has never missed.
     pub(crate) fn finish(
         mut self,
-        missing: &Missing,
+        nodes: &Presence,
         is_wanted: impl Fn(&Found) -> bool,
         returns: impl Fn(&Found) -> Option<(Returns, bool)>,
     ) -> (Vec<Found>, Vec<Habit>) {
@@ -159,8 +160,11 @@ impl Search {
         let ids: Vec<_> = findings.iter().map(Found::id).collect();
         for found in findings.iter_mut().chain(habits.iter_mut().map(|habit| &mut habit.finding)) {
             found.part_of.take_if(|cause| !ids.contains(cause));
+            found.evidence.answers_again = found.kind == AnyKind::NodeDown
+                && found.until_unix_ms.is_none()
+                && nodes.answering.contains(&found.name);
             add_texts(found, commands, *hides_keys);
-            advice::add(found, &missing.nodes);
+            advice::add(found, &nodes.missing);
         }
         (findings, returning(habits, self.step_ms))
     }

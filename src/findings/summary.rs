@@ -210,6 +210,9 @@ fn of_store(found: &Found) -> String {
             is("has taken", "took"),
             found.instead()
         ),
+        Kind::NodeDown if found.evidence.answers_again => {
+            format!("{name} was down from {} on, and answers again.", found.at(found.since_unix_ms))
+        }
         Kind::NodeDown => {
             format!("{name} {} {since}.", is("is down: it has not answered", "was down: it did not answer"))
         }
@@ -425,6 +428,7 @@ fn headline(found: &Found) -> Headline {
 fn store_headline(found: &Found) -> (&'static str, String, String, String) {
     let (name, is, none) = (found.short_name(), found.tense("is", "was"), String::new());
     match found.kind {
+        Kind::NodeDown if found.evidence.answers_again => ("A node was down", none, name, " answers again".into()),
         Kind::NodeDown => ("A node is down", none, name, format!(" {} answer", found.tense("does not", "did not"))),
         Kind::NodeSlow if found.leader.as_ref() == Some(&found.name) => {
             ("A slow node", "The leader ".into(), name, format!(" {is} slow"))

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::{Traffic, baseline::MIN_MEMORY, numbers::seconds};
+use super::{Traffic, baseline::MIN_MEMORY, episode::PATIENCE, numbers::seconds};
 use crate::times::HOUR_MS;
 
 /// How many preceding windows make up what is usual. Traffic changes with the time of day, so they must not be older
@@ -79,6 +79,13 @@ impl<'a> Timeline<'a> {
     /// The start of the first of these windows, and the end of the last one.
     pub(super) fn times(&self, columns: &Range<usize>) -> (i64, i64) {
         (self.ends[columns.start].saturating_sub(self.step_ms), self.ends[columns.end - 1])
+    }
+
+    /// Whether there is a time without windows after this one that is longer than a usual pause in an episode.
+    pub(super) fn has_gap_after(&self, column: usize) -> bool {
+        let missing =
+            |pair: &[i64]| usize::try_from(pair[1].saturating_sub(pair[0]) / self.step_ms - 1).unwrap_or_default();
+        self.ends[column..].windows(2).any(|pair| missing(pair) > PATIENCE)
     }
 
     /// The windows that say what was usual before `column`.

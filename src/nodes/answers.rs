@@ -203,6 +203,11 @@ impl FanoutBlock {
         Self { nodes, responded, expected, unlisted, complete }
     }
 
+    /// Whether nodes were asked, and none has responded.
+    pub(crate) fn has_no_answer(&self) -> bool {
+        self.responded == 0 && self.expected > 0
+    }
+
     /// The same block if none of the answers could be used because of `failure`.
     pub(crate) fn without_answers(&self, failure: &Failure) -> Self {
         let mut nodes = self.nodes.clone();

@@ -53,6 +53,11 @@ impl Reason {
             Self::Auth | Self::Status | Self::TooLarge | Self::Decode | Self::Aggregate => Reach::Answered,
         }
     }
+
+    /// Whether the node was not reached, this time or the last times.
+    pub(crate) fn is_outage(self) -> bool {
+        self == Self::BreakerOpen || self.reach() == Reach::Missed
+    }
 }
 
 /// Why a node gave no usable answer.

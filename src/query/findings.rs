@@ -10,6 +10,7 @@ use jiff::Timestamp;
 
 use super::{
     Assessment, EarlierDays, Hottest, Restarts,
+    asked_nodes::AskedNodes,
     coverage::{Coverage, Made},
     earlier::KEY_ROWS,
     matrix::{Asked, NoRecorded, read, recorded_answer, reserve},
@@ -17,7 +18,7 @@ use super::{
     returning,
 };
 use crate::{
-    findings::{self, Background, Found, Group, Input, Member, Metrics, Missing, Search, Traffic},
+    findings::{self, Background, Found, Group, Input, Member, Metrics, Search, Traffic},
     history::{self, Counted, Event, History, Leader, Wanted},
     matrix::{InvalidQuery, MAX_ROWS, MatrixQuery, Series, Sum, Table, first, series},
     merge::Merged,
@@ -147,14 +148,10 @@ struct Asking {
     search: Search,
     step_ms: Option<i64>,
     hottest: Vec<Hottest>,
-    lacks_a_node: bool,
     lacks_a_series: bool,
     /// Whether some windows are in the wanted time.
     has_data: bool,
-    /// The id of each node that did not answer, by its name. An id can become known between two series.
-    missing_nodes: BTreeMap<String, Option<String>>,
-    /// Whether no node has answered, so that nothing is known about the time after the history.
-    lacks_all_nodes: bool,
+    nodes: AskedNodes,
     /// What happened to nodes. Every series has the same.
     events: Vec<Event>,
 }
@@ -163,9 +160,9 @@ impl Asking {
     /// Searches one more series.
     fn with(mut self, looked: Looked) -> Self {
         let (merged, mut cluster) = (&looked.merged, self.cluster.clone());
-        self.note_missing(&looked.block);
+        self.nodes.add(&looked.block, self.cluster.nodes);
         let newest = merged.column_unix_ms.last().copied();
-        let is_past = self.lacks_all_nodes || self.query.ends_before_next(newest, merged.step_ms);
+        let is_past = self.nodes.no_node_answers || self.query.ends_before_next(newest, merged.step_ms);
         for group in cluster.groups.values_mut().filter(|_| is_past) {
             group.leader = None;
         }
@@ -181,16 +178,6 @@ impl Asking {
         self.hottest.extend(hottest(merged));
         self.step_ms = self.step_ms.or(merged.step_ms);
         self
-    }
-
-    fn note_missing(&mut self, block: &FanoutBlock) {
-        self.lacks_a_node |= !block.complete;
-        // Often only the nodes are asked whose windows are not recorded, and that can be just the one that is down.
-        self.lacks_all_nodes |= has_no_answer(block) && block.expected >= self.cluster.nodes;
-        for node in block.nodes.iter().filter(|node| node.counts && !node.ok) {
-            let id = self.missing_nodes.entry(node.node.clone()).or_default();
-            *id = node.node_id.clone().or(id.take());
-        }
     }
 
     /// Adds what the metrics of the nodes tell, and separates what comes each day or week.
@@ -218,7 +205,7 @@ impl Asking {
         let (metrics, memory) = recorded.for_findings(false);
         let (newest, step_ms) = (metrics.signals.newest_unix_ms(), metrics.commands.step_ms);
         if let Some(end) = newest {
-            let is_old = self.lacks_all_nodes || now_ms - end > OLD * step_ms;
+            let is_old = self.nodes.no_node_answers || now_ms - end > OLD * step_ms;
             let is_past = is_old || self.query.ends_before_next(newest, Some(step_ms));
             self.search.add_metrics(Metrics { is_past, ..metrics }, &self.cluster);
         }
@@ -226,21 +213,20 @@ impl Asking {
     }
 
     fn answer(mut self, history: Option<&History>, now_ms: i64) -> Assessment {
-        let nodes = self.missing_nodes.into_iter().map(|(name, id)| id.unwrap_or(name)).collect();
-        let missing = Missing { nodes, is_all: self.lacks_all_nodes };
-        let quiet = self.search.quiet(&missing, self.has_data, !self.lacks_a_series && self.query.series.is_none());
+        let nodes = self.nodes.presence();
+        let quiet = self.search.quiet(&nodes, self.has_data, !self.lacks_a_series && self.query.series.is_none());
         let baselines = std::mem::take(&mut self.search.baselines);
         let returns = |found: &Found| returning::returns(history?, found, now_ms);
-        let (findings, returning) = self.search.finish(&missing, |found| self.query.includes(found), returns);
+        let (findings, returning) = self.search.finish(&nodes, |found| self.query.includes(found), returns);
         Assessment {
             generated_at: Timestamp::now(),
             step_ms: self.step_ms,
-            complete: !self.lacks_a_node && !self.lacks_a_series,
+            complete: !self.nodes.is_incomplete && !self.lacks_a_series,
             findings,
             hottest: self.hottest,
             returning,
-            missing_nodes: missing.nodes,
-            no_node_answers: missing.is_all,
+            missing_nodes: nodes.missing,
+            no_node_answers: nodes.no_node_answers,
             restarts: Restarts::new(&self.events, self.query.from_unix_ms, self.query.to_unix_ms, now_ms),
             quiet: Some(quiet),
             baselines: Some(baselines),
@@ -268,7 +254,7 @@ pub(crate) async fn look(
     if let Some(history) = history {
         match recorded_answer(context, history, query, asked).await {
             // The history alone does not tell what is so now.
-            Ok((_, block, _)) if asked == Asked::All && query.to_unix_ms.is_none() && has_no_answer(&block) => {
+            Ok((_, block, _)) if asked == Asked::All && query.to_unix_ms.is_none() && block.has_no_answer() => {
                 return Err(NoMatrix { refused: None, block, failure: None });
             }
             Ok((answer, block, memory)) => {
@@ -291,10 +277,6 @@ pub(crate) async fn look(
     let (block, coverage) = (matrix.block.clone(), Coverage::default().or_asked(&matrix.block));
     let merged = context.compute(move || matrix.merge.to_merged()).await;
     Ok(Looked { merged, block, leaders: Vec::new(), events: Vec::new(), coverage, _memory: memory })
-}
-
-fn has_no_answer(block: &FanoutBlock) -> bool {
-    block.responded == 0 && block.expected > 0
 }
 
 /// The recorded hot keys. The patterns, and what nodes have repeated, go to the `background`. What can't be read now is left out: the
@@ -370,21 +352,4 @@ fn hosts(snapshot: &Snapshot) -> BTreeMap<String, String> {
     let members = snapshot.member_sources().into_iter().flat_map(|source| source.members);
     let members = members.filter_map(|member| Some((member.node_id?, member.address.rsplit_once(':')?.0.to_owned())));
     peers.chain(members).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::nodes::NodeReport;
-
-    #[test]
-    fn a_node_is_missing_once_although_only_some_series_know_its_id() {
-        let mut asking = Asking::default();
-        for id in [None, Some("n3"), None] {
-            let (node, node_id) = ("192.0.2.3:8080".to_owned(), id.map(str::to_owned));
-            let report = NodeReport { node, node_id, counts: true, ..NodeReport::default() };
-            asking.note_missing(&FanoutBlock::new(vec![report], Vec::new()));
-        }
-        assert_eq!(asking.answer(None, 0).missing_nodes, BTreeSet::from(["n3".to_owned()]));
-    }
 }

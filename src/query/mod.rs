@@ -1,5 +1,6 @@
 //! Answers from the history and the nodes together: what is recorded comes from the file, and nodes are asked for the rest.
 
+mod asked_nodes;
 mod assessment;
 mod cell;
 mod commands;

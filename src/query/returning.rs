@@ -215,7 +215,7 @@ mod tests {
     use super::*;
     use crate::{
         config,
-        findings::{Background, Input, Missing, Search, Traffic},
+        findings::{Background, Input, Presence, Search, Traffic},
         matrix::{Note, Series},
     };
 
@@ -363,7 +363,7 @@ mod tests {
             let mut search = Search::new(Background::default());
             search.add(&input);
             let (others, returning) =
-                search.finish(&Missing::default(), |_| true, |found| super::returns(&history, found, now_ms));
+                search.finish(&Presence::default(), |_| true, |found| super::returns(&history, found, now_ms));
             let others: Vec<_> = others.iter().map(|finding| (finding.kind, &finding.bucket_ids[..])).collect();
             assert_eq!(others, [(Kind::HotRange, &["c".to_owned()][..])], "{days} days");
             let text = "Every day at 02:00 UTC, since 23 November: writes to a–b rise to 150/s for 30 minutes, 91% of all writes.";

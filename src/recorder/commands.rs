@@ -8,7 +8,7 @@ use crate::{
     history::{Counted, History, HistoryError, Recorded, Store, Wanted},
     matrix::Table,
     node_metrics::{Growth, RequestColumns},
-    nodes::{Context, Node, Reach, Reason, Snapshot},
+    nodes::{Context, Node, Snapshot},
     signals::{Reading, Tally},
 };
 
@@ -78,7 +78,7 @@ fn is_up(node: &Node) -> Option<bool> {
     let known = node.state.get();
     match known.failing {
         None => known.last_success.map(|_| true),
-        Some(reason) => (reason == Reason::BreakerOpen || reason.reach() == Reach::Missed).then_some(false),
+        Some(reason) => reason.is_outage().then_some(false),
     }
 }
 

@@ -45,6 +45,8 @@ fn nobody_is_sent_to_a_dead_leader_and_without_nodes_nothing_is_said_to_last() {
 
     replay.stop("n1");
     replay.stop("n3");
+    let (status, refusal) = replay.ask("findings", Role::Full);
+    assert!(status == 503 && refusal.contains("findings --to 0s"), "{refusal}");
     let (answer, found) = (ask(), hot_key(&ask()));
     assert!(found["may_still_last"] == true && found["summary"].to_string().contains("was still so at"), "{found}");
     assert!(serde_json::from_value::<Assessment>(answer).unwrap().has_warning());

@@ -195,7 +195,10 @@ impl Story {
         let noticed = match &all[..] {
             [] if self.finding.kind == Kind::Drop => "not known, because there were too few requests.".to_owned(),
             // The nodes that are not measured can have all clients, and no node has times for S3 and SQS.
-            [] if !has_times => return "not known, because the times of these requests were not measured.".to_owned(),
+            [] if !has_times => {
+                return "not known, because the times of these requests were not measured during the whole incident."
+                    .to_owned();
+            }
             [] if are_same => "nothing. No command failed more often or took longer than before.".to_owned(),
             [] => "little. No command failed much more often, or took twice as long as before.".to_owned(),
             _ => text(&all.join(" ")),
@@ -238,9 +241,9 @@ impl Story {
     fn course(&self, curve: &Curve) -> Vec<Entry> {
         let kind = self.finding.kind;
         let (_, during, after) = curve.parts(&self.finding.times());
-        // All writes say little about who leads, and requests little about what scripts do.
-        let is_about_rates =
-            !matches!(kind, Kind::LeaderSkew | Kind::LeadersApart) && !self.finding.has_only_more_work();
+        // All writes say little about who leads, and requests little about what scripts do. That a node is down has no rate.
+        let is_about_rates = !matches!(kind, Kind::LeaderSkew | Kind::LeadersApart | Kind::NodeDown)
+            && !self.finding.has_only_more_work();
         let first = Curve::median(&during[..during.len().min(WINDOWS)]);
         let with = |first| format!(", with {}", self.rate(first));
         let began = Some(first).filter(|_| is_about_rates && !during.is_empty()).map_or_else(String::new, with);

@@ -14,7 +14,7 @@ mod text;
 use std::ops::Range;
 
 use super::{
-    AnyKind, Background, Cluster, Finding, Found, Input, Kind, Metrics, Missing, Search, Severity, find, find_with,
+    AnyKind, Background, Cluster, Finding, Found, Input, Kind, Metrics, Presence, Search, Severity, find, find_with,
     measures,
 };
 use crate::{
@@ -77,7 +77,7 @@ pub(crate) fn found_in_metrics(commands: &Commands) -> Vec<Found> {
 }
 
 fn found_with_health(commands: &Commands, health: &Health, background: Background) -> Vec<Found> {
-    searched(commands, health, background).finish(&Missing::default(), |_| true, |_| None).0
+    searched(commands, health, background).finish(&Presence::default(), |_| true, |_| None).0
 }
 
 fn searched(commands: &Commands, health: &Health, background: Background) -> Search {

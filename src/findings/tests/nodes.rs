@@ -72,6 +72,29 @@ fn each_measure_of_a_node_has_its_finding() {
 }
 
 #[test]
+fn a_node_that_answers_again_is_not_said_to_be_down() {
+    let (well, health) = (commands(&[timed("n1", "SET", FAST)]), health(&[("up:node:n3", then(1, 0))]));
+    let found = |answering: &str| {
+        let nodes = Presence { answering: [answering.to_owned()].into(), ..Presence::default() };
+        searched(&well, &health, Background::default()).finish(&nodes, |_| true, |_| None).0.remove(0)
+    };
+    assert!(found("n2").summary.starts_with("n3 is down:"));
+    let back = found("n3");
+    assert!(back.summary.starts_with("n3 was down from 00:40 UTC on, and answers again."), "{}", back.summary);
+    assert!(back.is_urgent(), "a node that crashes again and again must reach its alert");
+}
+
+#[test]
+fn clients_are_not_called_well_by_what_a_node_told_before_it_died() {
+    let summary = |counts: Vec<u64>| {
+        let commands = Commands::of(&[("n1", "redis:SET:done:2500", counts)]);
+        found_with_health(&commands, &health(&[("up:node:n3", then(1, 0))]), Background::default()).remove(0).summary
+    };
+    assert!(summary(vec![6000; 50]).contains("no longer than before"));
+    assert_eq!(summary(vec![6000; 46]), "n3 is down: it has not answered since 00:40 UTC.");
+}
+
+#[test]
 fn a_restart_with_its_election_is_no_finding() {
     let once = |usual: u64| [vec![usual; 45], vec![1 - usual; 2], vec![usual; 3]].concat();
     let health = health(&[("up:node:n3", once(1)), ("elections:cluster:", once(0))]);
@@ -145,7 +168,7 @@ fn a_command_that_has_just_become_slow_is_no_all_clear() {
         let slow = [&[0; 40][..], &slow].concat();
         let fast = slow.iter().map(|count| 6000 - count).collect();
         let commands = Commands::of(&[("n1", "redis:SET:done:2500", fast), ("n1", "redis:SET:done:250000", slow)]);
-        searched(&commands, &Health::default(), Background::default()).quiet(&Missing::default(), true, true)
+        searched(&commands, &Health::default(), Background::default()).quiet(&Presence::default(), true, true)
     };
     let now = quiet([0, 0, 0, 6000]);
     assert!(!now.known && now.text.starts_with("In the newest window, SET takes much longer than usual."), "{now:?}");

@@ -47,3 +47,12 @@ fn an_end_is_not_invented_for_what_lasted_until_the_end_of_the_traffic() {
     let expected = "Stored writes to p0070–p0080 rose from 12/s to 2,855/s at 11:52 UTC. This was still so at 12:40 UTC. Leader: n2.";
     assert_eq!(found[0].summary, expected);
 }
+
+/// All nodes were down, and have had two usual windows since.
+#[test]
+fn what_was_so_before_a_gap_is_not_said_to_last() {
+    let mut hot = writes(|row, window| if row == 7 && (52..98).contains(&window) { 171_300 } else { 720 });
+    assert_eq!(findings(&hot)[0].until_unix_ms, None);
+    hot.column_unix_ms[98..].iter_mut().for_each(|end| *end += 10 * MINUTE);
+    assert!(findings(&hot)[0].summary.contains("This was still so at 12:38 UTC."), "{:?}", findings(&hot));
+}
