@@ -102,9 +102,8 @@ pub(super) fn merge(
 ) -> HotKeys {
     let stored = add_up(lists, |key| range.is_none_or(|range| is_counted(key, range, query.row.sub_bucket)));
     let total = sum(stored.values().map(|counts| counts.reported));
-    let owners = by_owner(&stored);
     let sample_rate = lists.iter().map(|list| list.sample_rate).max().unwrap_or_default();
-    let total_requests = sum(requests(&owners, sample_rate).iter().map(|key| key.requests));
+    let (users, total_requests) = users(&by_owner(&stored), sample_rate);
     let mut keys: Vec<_> = stored.into_iter().map(|(key, counts)| (Reverse(counts.reported), key)).collect();
     keys.sort_unstable();
     let keys = keys.into_iter().take(query.top);
@@ -120,7 +119,7 @@ pub(super) fn merge(
         snapshot_at: lists.iter().map(|list| list.snapshot_at).max().unwrap_or_default(),
         total,
         split_unix_ms,
-        ..HotKeys::new(query, users(&owners, sample_rate), total_requests, fanout)
+        ..HotKeys::new(query, users, total_requests, fanout)
     }
 }
 
@@ -212,19 +211,23 @@ fn by_owner<'a>(stored: &HashMap<&'a [u8], Counts>) -> Owners<'a> {
 }
 
 /// The same estimate as in the history, but without the nodes' metrics: they don't tell one row from another.
-fn requests(owners: &Owners<'_>, sample_rate: u64) -> Vec<Requested> {
-    elastickv::estimate(&owners.iter().map(|(key, load)| (&**key, load)).collect(), sample_rate, None).keys
+fn requests(owners: &Owners<'_>, sample_rate: u64) -> HashMap<Vec<u8>, Requested> {
+    let estimate = elastickv::estimate(&owners.iter().map(|(key, load)| (&**key, load)).collect(), sample_rate, None);
+    estimate.keys.into_iter().map(|one| (one.key.clone(), one)).collect()
 }
 
-/// The keys that have more than noise, the hottest first.
-fn users(owners: &Owners<'_>, sample_rate: u64) -> Vec<UserKey> {
+/// The keys that have more than noise, the hottest first, and the requests of all keys.
+fn users(owners: &Owners<'_>, sample_rate: u64) -> (Vec<UserKey>, u64) {
     let certain: Owners<'_> = owners.iter().map(|(key, load)| (key.clone(), load.without_noise())).collect();
-    let requests = requests(&certain, sample_rate);
-    let requests: HashMap<_, _> = requests.iter().map(|one| (&one.key[..], one)).collect();
-    let user = |(key, load): (&Cow<'_, [u8]>, &Load)| UserKey::new(key, load, requests.get(&**key).copied());
+    let [with_noise, certain] = [owners, &certain].map(|owners| requests(owners, sample_rate));
+    let user = |(key, load): (&Cow<'_, [u8]>, &Load)| {
+        // Without the noise, a `SET` can have so few fences left that it looks like twice as many `INCR`.
+        let both = certain.get(&**key).zip(with_noise.get(&**key));
+        UserKey::new(key, load, both.map(|(certain, most)| (certain.requests.min(most.requests), certain.kind)))
+    };
     let mut users: Vec<_> = owners.iter().map(user).filter(|user| user.count > 0).collect();
     users.sort_by(|a, b| (b.requests, b.count, &a.key).cmp(&(a.requests, a.count, &b.key)));
-    users
+    (users, sum(with_noise.values().map(|one| one.requests)))
 }
 
 impl UserKey {
@@ -237,14 +240,14 @@ impl UserKey {
     }
 
     /// Nothing is `requested` if only stored keys were written that elastickv also writes by itself.
-    fn new(owner: &[u8], load: &Load, requested: Option<&Requested>) -> Self {
+    fn new(owner: &[u8], load: &Load, requested: Option<(u64, Kind)>) -> Self {
         Self {
             text: text::key(owner),
             key: owner.to_vec(),
             count: load.writes(),
             stored_keys: load.stored_keys(),
-            name: elastickv::name(owner, requested.map(|one| one.kind)),
-            requests: requested.map_or(0, |one| one.requests),
+            name: elastickv::name(owner, requested.map(|(_, kind)| kind)),
+            requests: requested.map_or(0, |(requests, _)| requests),
         }
     }
 }

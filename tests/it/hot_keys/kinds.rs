@@ -94,6 +94,22 @@ fn the_members_in_a_full_list_don_t_make_a_set_look_hotter() {
     }
 }
 
+/// If the smallest count of the list is taken from each, the value has more than four times as much left as a fence.
+#[test]
+fn a_string_that_is_just_above_the_noise_is_not_taken_for_a_counter() {
+    let (network, daemon) = one_node();
+    let mut keys = vec![(b"!redis|str|a".to_vec(), 450), (b"!lst|meta|a".to_vec(), 200)];
+    keys.extend(["hash", "list", "set", "zset"].map(|kind| (format!("!redis|txn-wide-{kind}|a").into_bytes(), 200)));
+    keys.extend(["hs", "st", "zs"].map(|kind| (format!("!{kind}|meta|\0\0\0\x01a").into_bytes(), 200)));
+    keys.extend((0..55).map(|user| (format!("!redis|str|user:{user}").into_bytes(), 150)));
+    let (mut full, writes) =
+        (list(&keys.iter().map(|(key, count)| (&key[..], *count)).collect::<Vec<_>>()), 2050 + 55 * 150);
+    (full["sampled_n"], full["error_bound"]) = (json!(writes), json!(writes / 64));
+    network.set_answer(A, HOT_KEYS_PATH, ok(&full));
+    let hottest = &ask(&daemon, "route_id=2&label=redis").json()["users"][0];
+    assert!(hottest["name"] == "a" && hottest["requests"].as_u64().unwrap() <= 200, "{hottest}");
+}
+
 /// One `SET` writes the fences of all types. Of most keys, nodes sample only one stored key.
 #[test]
 fn keys_that_were_sampled_once_have_no_wrong_type_and_don_t_hide_a_hot_one() {
