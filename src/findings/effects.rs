@@ -192,14 +192,19 @@ pub(super) fn effect(commands: &Commands, of: &Found) -> Option<String> {
 }
 
 /// Whether the nodes that tell their requests in these `times` still do at the end of the finding. What a node told before it died
-/// says nothing about the time after that.
-fn is_measured_to_the_end(commands: &Commands, of: &Found, times: &[Range<usize>; 2]) -> bool {
+/// says nothing about the time after that. `partial` is that of these `times`.
+fn is_measured_to_the_end(
+    commands: &Commands,
+    of: &Found,
+    times: &[Range<usize>; 2],
+    partial: Option<&Partial>,
+) -> bool {
     let ([before, during], ends) = (times.clone(), commands.ends());
     let lag_ms = of.until_unix_ms.unwrap_or(of.evidence.newest_unix_ms).saturating_sub(ends[during.end - 1]);
     let newest = during.end - MIN_WINDOWS..during.end;
     // The metrics of a window can be recorded after its traffic.
     usize::try_from(lag_ms / commands.step_ms.max(1)).unwrap_or_default() < MIN_WINDOWS
-        && commands.partial(&[before, during, newest]) == commands.partial(times)
+        && commands.partial(&[before, during, newest]).as_ref() == partial
 }
 
 /// What has changed for clients since a finding began.
@@ -248,7 +253,7 @@ impl Effects {
         let are_same = compared.iter().all(|(slower, _)| slower.as_ref().is_some_and(Slower::is_same));
         let has_times = compared.iter().any(|(slower, _)| slower.is_some())
             && of.has_measured_clients()
-            && is_measured_to_the_end(commands, of, &times);
+            && is_measured_to_the_end(commands, of, &times, partial.as_ref());
         let are_same = are_same && has_times;
         let slower = compared.into_iter().filter_map(|(slower, rate)| Some((slower?, *rate)));
         let clearly = slower.filter(|(slower, _)| slower.factor() >= EFFECT_FACTOR && slower.rise_ms() >= EFFECT_MS);

@@ -20,8 +20,7 @@ use super::{
     columns::{Plan, Source},
 };
 use crate::{
-    counts,
-    counts::add_to,
+    counts::{self, add_to},
     matrix::{Identities, Note, Row, Series},
 };
 

@@ -267,6 +267,11 @@ pub struct NodeReport {
 }
 
 impl NodeReport {
+    /// What people call it.
+    pub(crate) fn id_or_name(&self) -> String {
+        self.node_id.as_ref().unwrap_or(&self.node).clone()
+    }
+
     /// Marks it as not ok.
     pub(crate) fn fail(&mut self, failure: &Failure) {
         self.ok = false;

@@ -23,7 +23,7 @@ impl AskedNodes {
         self.no_node_answers |= block.has_no_answer() && block.expected >= nodes;
         for node in block.nodes.iter().filter(|node| node.counts) {
             if node.ok {
-                self.answering.insert(node.node_id.as_ref().unwrap_or(&node.node).clone());
+                self.answering.insert(node.id_or_name());
             } else {
                 let id = self.missing.entry(node.node.clone()).or_default();
                 *id = node.node_id.clone().or(id.take());

@@ -138,7 +138,7 @@ impl Coverage {
             return self;
         }
         let asked = block.nodes.iter().filter(|report| report.role != Role::Duplicate).map(|report| NodeCoverage {
-            node: report.node_id.clone().unwrap_or_else(|| report.node.clone()),
+            node: report.id_or_name(),
             entry: Some(report.node.clone()),
             is_member: true,
             included: report.ok,

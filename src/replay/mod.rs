@@ -56,12 +56,12 @@ impl Replay {
         replay
     }
 
-    /// From now on, nothing listens on the metrics port of the node with this id.
+    /// Closes the metrics port of the node with this id.
     pub(crate) fn hide_metrics(&self, node: &str) {
         self.nodes.hide_metrics(node);
     }
 
-    /// From now on, the node with this id answers nothing.
+    /// Closes all ports of the node with this id.
     pub(crate) fn stop(&self, node: &str) {
         self.nodes.stop(node);
     }

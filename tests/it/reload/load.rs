@@ -20,7 +20,7 @@ pub(super) const CONFIG_PATH: &str = "/admin/api/v1/keyviz/config";
 /// For tests with `auth.mode = "forward"`. Other modes ignore it.
 pub(super) const SESSION: &str = "Cookie: admin_session=session-of-the-tests\r\n";
 
-/// Pause between two requests of a thread, so that other tests get processor time, too. With 5 ms, each test took half of a core.
+/// Pause between two requests of a thread, so that other tests get processor time, too. At 5 ms, a test takes half of a core.
 pub(super) const PAUSE: Duration = Duration::from_millis(25);
 
 /// Some requests have a unique `from_unix_ms`, so that they share no fan-out. The bounds are this far apart, and all
